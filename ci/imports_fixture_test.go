@@ -18,7 +18,7 @@ func TestEveryBanOfCoreFires(t *testing.T) {
 			t.Errorf("%s is allowed for no reason", imported)
 		}
 	}
-	for _, imported := range []string{"github.com/google/uuid", "encoding/json", "net/http", "C", "go.etcd.io/raft/v3/rafttest"} {
+	for _, imported := range []string{"github.com/google/uuid", "encoding/gob", "net/http", "C", "go.etcd.io/raft/v3/rafttest"} {
 		wantProblem(t, brokenAllowList([]listed{{ImportPath: "c", Imports: []string{imported}}}), "not on the allow-list")
 	}
 	wantProblem(t, brokenAllowList([]listed{{Imports: []string{"fmt", "time", module + "/core/logpb"}}}), "")

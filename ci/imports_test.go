@@ -10,7 +10,7 @@ import (
 const module = "github.com/omnirelay/leadership"
 
 // corePackages are those that run in the simulator as well as in production.
-var corePackages = []string{"./core", "./core/registry", "./core/lease", "./core/store", "./core/log/...", "./core/internal/...", "./core/replica"}
+var corePackages = []string{"./core", "./core/registry", "./core/lease", "./core/store", "./core/runqueue", "./core/log/...", "./core/internal/...", "./core/replica"}
 
 // coreImports is everything core may import that is not ours, with what it is for.
 // A package is added with a reason why the simulator loses nothing by it.
@@ -20,6 +20,7 @@ var coreImports = map[string]string{
 	"container/heap":  "the earliest of many deadlines",
 	"crypto/sha256":   "hash chains and state hashes",
 	"encoding/binary": "fixed encodings below the hashes",
+	"encoding/json":   "the tickets of the run queue, which are structs without maps",
 	"errors":          "errors",
 	"fmt":             "errors and names; it prints maps sorted",
 	"hash":            "the type of sha256's state",

@@ -94,9 +94,11 @@ const (
 	DirectJobTTL = 200 * time.Second
 	// MaxJobTTL is the longest TTL of a job in direct mode.
 	MaxJobTTL = 10 * time.Minute
-	// MaxDirectSessions is the number of live sessions in direct mode from which further ones are refused. Sessions with
-	// a TTL above [MaxDirectTTL] are counted separately.
+	// MaxDirectSessions is the number of processes that lead or campaign in direct mode from which a further one is refused a
+	// session. Those with a TTL above [MaxDirectTTL] are counted separately.
 	MaxDirectSessions = 100
+	// MaxAllDirectSessions limits the sessions of all processes together in direct mode.
+	MaxAllDirectSessions = 500
 	// MaxKeepaliveWait is how long a replica keeps a keepalive for the next registrar.
 	MaxKeepaliveWait = 110 * time.Millisecond
 	// MaxPrepare is how long a successor may prepare before another is asked.

@@ -31,7 +31,8 @@ func (s staged) lead(p *proc, scope string, fence uint64) *tenure {
 
 // run does the work of a call for a second.
 func (s staged) run(j *jobCall, succeeds bool, answer error) {
-	t, over := s.lead(j.by, j.job.Scope.ID, uint64(s.now())+1), s.works(j, j.period, len(s.calls))
+	earlier := slices.DeleteFunc(slices.Clone(s.calls), func(o *jobCall) bool { return o.key != j.key || o.to == forever })
+	t, over := s.lead(j.by, j.job.Scope.ID, uint64(s.now())+1), s.works(j, j.period, len(earlier)+1)
 	time.Sleep(time.Second)
 	over(succeeds)
 	s.end(t, false, nil)
@@ -131,20 +132,27 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			s.campaigns = append(s.campaigns, &campaign{span{0, forever}, []string{"x"}, s.a})
 			time.Sleep(s.recovery() + 2*time.Second)
 		}},
-		"second success":       {ruleOnce, func(s staged) { s.run(s.a.call(named), true, nil); s.run(s.b.call(named), true, nil) }},
-		"second attempt":       {ruleOnce, func(s staged) { s.run(s.a.call(limited), false, errWork); s.run(s.b.call(limited), true, nil) }},
-		"next period":          {ruleOwnPeriod, func(s staged) { j := s.a.call(periodic); s.works(j, j.period.Add(time.Hour), 1) }},
-		"failure as a success": {ruleTrue, func(s staged) { s.run(s.a.call(named), false, nil) }},
-		"stopped for nothing":  {ruleTrue, func(s staged) { s.run(s.a.call(named), false, errStopped) }},
-		"false time limit":     {ruleTrue, func(s staged) { s.run(s.a.call(named), false, client.ErrRunTooLong) }},
-		"false completion":     {ruleTrue, told(named, nil)},
-		"false supersession":   {ruleTrue, told(periodic, client.ErrSuperseded)},
-		"false exhaustion":     {ruleTrue, told(limited, client.ErrNoAttemptsLeft)},
-		"false busy":           {ruleTrue, told(impatient, client.ErrBusy)},
-		"false lost history":   {ruleTrue, told(named, client.ErrHistoryLost)},
-		"undocumented answer":  {ruleTrue, told(named, errors.New("internal error"))},
-		"unrecorded success":   {ruleServed, func(s staged) { s.run(s.a.call(named), true, client.ErrNotRecorded) }},
-		"endless wait":         {ruleServed, func(s staged) { s.a.call(named); time.Sleep(s.recovery() + time.Second) }},
+		"second success":         {ruleOnce, func(s staged) { s.run(s.a.call(named), true, nil); s.run(s.b.call(named), true, nil) }},
+		"second attempt":         {ruleOnce, func(s staged) { s.run(s.a.call(limited), false, errWork); s.run(s.b.call(limited), true, nil) }},
+		"next period":            {ruleOwnPeriod, func(s staged) { j := s.a.call(periodic); s.works(j, j.period.Add(time.Hour), 1) }},
+		"failure as a success":   {ruleTrue, func(s staged) { s.run(s.a.call(named), false, nil) }},
+		"stopped for nothing":    {ruleTrue, func(s staged) { s.run(s.a.call(named), false, errStopped) }},
+		"false time limit":       {ruleTrue, func(s staged) { s.run(s.a.call(named), false, client.ErrRunTooLong) }},
+		"false completion":       {ruleTrue, told(named, nil)},
+		"false supersession":     {ruleTrue, told(periodic, client.ErrSuperseded)},
+		"false exhaustion":       {ruleTrue, told(limited, client.ErrNoAttemptsLeft)},
+		"false busy":             {ruleTrue, told(impatient, client.ErrBusy)},
+		"false lost history":     {ruleTrue, told(named, client.ErrHistoryLost)},
+		"undocumented answer":    {ruleTrue, told(named, errors.New("internal error"))},
+		"unrecorded success":     {ruleServed, func(s staged) { s.run(s.a.call(named), true, client.ErrNotRecorded) }},
+		"endless wait":           {ruleServed, func(s staged) { s.a.call(named); time.Sleep(s.recovery() + time.Second) }},
+		"attempt without a call": {ruleAttempts, func(s staged) { told(named, errExiting)(s); s.run(s.b.call(named), true, nil) }},
+		"late return": {rulePrompt, func(s staged) {
+			j := s.a.call(named)
+			j.cancelled = s.now()
+			time.Sleep(time.Second)
+			s.answers(j, false, errExiting)
+		}},
 		"timeout on a free scope": {ruleServed, func(s staged) {
 			j := s.a.call(impatient)
 			time.Sleep(impatient.timeout)

@@ -113,7 +113,7 @@ type cordon struct {
 	by    *proc
 }
 
-// A jobCall is one call of RunJob or one start of mesh run.
+// A jobCall is one call of RunJob or Lock, or one start of mesh run.
 type jobCall struct {
 	span
 	durable bool // it takes the long lease of a job in direct mode
@@ -123,6 +123,9 @@ type jobCall struct {
 	period  time.Time     // in which it started, by its own clock
 	deaf    bool          // its work ignores the request to stop
 	limit   time.Duration // of its wait; 0: none
+	lock    bool          // its key is its own
+
+	cancelled time.Duration // when its context ended
 
 	runs      int  // of its work
 	work      span // of the last

@@ -24,6 +24,7 @@ type task struct {
 	client.Job
 	takes       time.Duration
 	fails, deaf bool
+	lock        bool          // it has no key
 	timeout     time.Duration // of the wait; 0: none
 }
 
@@ -178,12 +179,15 @@ func (p *proc) runAndExit(k task) {
 // call records a call that begins now.
 func (p *proc) call(k task) *jobCall {
 	w := p.w
-	j := &jobCall{span: span{w.now(), forever}, by: p, job: k.Job, key: k.Key, limit: k.timeout, deaf: k.deaf}
+	j := &jobCall{span: span{w.now(), forever}, by: p, job: k.Job, key: k.Key, limit: k.timeout, deaf: k.deaf, lock: k.lock, cancelled: forever}
 	if d := k.Period.Duration; d > 0 {
 		j.period = wallclock.Now(p.clock).Add(min(d/20, 5*time.Second)).Truncate(d) // as the manual says
 		j.key = fmt.Sprint(d, "@", j.period.UTC().Format(time.DateTime))
 	}
 	w.with(func() {
+		if k.lock {
+			j.key = numbered("lock", len(w.calls))
+		}
 		w.calls = append(w.calls, j)
 		w.note("%s calls %s for %s (no wait: %t, timeout: %v)", p, k.Scope.ID, j.key, k.Scope.NoWait, k.timeout)
 	})
@@ -216,11 +220,12 @@ func (p *proc) runJob(c *client.Client, k task) {
 	defer giveUp(nil)
 	j, timer := p.call(k), time.AfterFunc(forever, func() { giveUp(errGaveUp) })
 	defer timer.Stop()
-	p.w.with(func() { j.durable = p.w.has(inDirectMode, withDefaultTTL) && !k.Scope.NoWait })
+	p.w.with(func() { j.durable = p.w.has(inDirectMode, withDefaultTTL) && !k.Scope.NoWait && !k.lock })
+	defer context.AfterFunc(ctx, func() { p.w.with(func() { j.cancelled = p.w.now() }) })()
 	if k.timeout > 0 {
 		timer.Reset(k.timeout)
 	}
-	ran, err := c.RunJob(ctx, k.Job, func(ctx context.Context, token client.Token) (err error) {
+	ran, err := k.callWith(ctx, c, func(ctx context.Context, token client.Token) (err error) {
 		timer.Stop()
 		t := p.enter(ctx, token)
 		defer t.leave()

@@ -56,18 +56,19 @@ const (
 	withOverload    feature = "overload"      // a worker with most of the shards reports its load late
 	withColdStart   feature = "cold-start"    // the sharded service stops, and starts under new names without traffic
 
-	withDeployments feature = "deployments" // replace processes in turn
-	withOperator    feature = "operator"    // transfers, drains, cordons scopes and rebalances
-	withKills       feature = "kills"
-	withStableNames feature = "stable-names" // a killed process comes back under its name
-	withPauses      feature = "pauses"
-	withCuts        feature = "cuts"
-	withDistance    feature = "distance"    // some processes have long round trips
-	withSkew        feature = "skew"        // wall clocks differ a little
-	withWrongDate   feature = "wrong-date"  // one host's date is a year ahead
-	withStoreSteps  feature = "store-steps" // the store's clock is wrong for a while
-	withHostSteps   feature = "host-steps"  // so are the clocks of hosts
-	withPooler      feature = "pooler"      // the store sends no notifications
+	withDeployments   feature = "deployments"   // replace processes in turn
+	withOperator      feature = "operator"      // transfers, drains, cordons scopes and rebalances
+	withCancellations feature = "cancellations" // locks and jobs give up at any moment
+	withKills         feature = "kills"
+	withStableNames   feature = "stable-names" // a killed process comes back under its name
+	withPauses        feature = "pauses"
+	withCuts          feature = "cuts"
+	withDistance      feature = "distance"    // some processes have long round trips
+	withSkew          feature = "skew"        // wall clocks differ a little
+	withWrongDate     feature = "wrong-date"  // one host's date is a year ahead
+	withStoreSteps    feature = "store-steps" // the store's clock is wrong for a while
+	withHostSteps     feature = "host-steps"  // so are the clocks of hosts
+	withPooler        feature = "pooler"      // the store sends no notifications
 
 	withBlips         feature = "blips"          // the store or a node is away for a small part of a lease
 	withQuickRestarts feature = "quick-restarts" // the store or a node restarts in that time

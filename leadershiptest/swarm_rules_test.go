@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -37,8 +38,10 @@ const (
 	ruleEvents    rule = "events and tables show every leader, in order and soon"
 )
 
-// Jobs.
+// Jobs and locks.
 const (
+	rulePrompt    rule = "a call returns within half a second of its cancellation, unless its function runs or its success is being recorded"
+	ruleAttempts  rule = "without a fault, attempts equal calls of the function"
 	ruleOnce      rule = "a key runs once, and no more often than its attempts allow"
 	ruleOwnPeriod rule = "a start runs the period in which it started"
 	ruleTimeLimit rule = "a run is told to stop at its time limit"
@@ -238,6 +241,8 @@ func (h *history) judgeJobs() {
 			return n
 		}
 		for broken, is := range map[rule]bool{
+			rulePrompt:    j.lingers(),
+			ruleAttempts:  j.runs > 0 && j.attempt > 1 && j.attempt > 1+h.mayHaveUsed(j, others),
 			ruleOnce:      h.repeats(j, others),
 			ruleTrue:      j.to != forever && !h.isTrue(j, others),
 			ruleServed:    h.starves(j, others),
@@ -265,13 +270,29 @@ func (j *jobCall) waiting() span {
 }
 
 func (h *history) repeats(j *jobCall, others counter) bool {
-	if j.runs != 1 {
+	if j.runs != 1 || j.lock {
 		return j.runs > 1
 	}
 	earlier := func(o *jobCall) bool { return o.key == j.key && o.runs > 0 && o.work.from <= j.work.from }
 	recorded := others(func(o *jobCall) bool { return earlier(o) && o.answer == nil && !h.lost(o.span) })
 	attempts := others(func(o *jobCall) bool { return earlier(o) && !h.lost(o.waiting()) })
 	return recorded > 0 || j.attempt <= attempts || j.job.Attempts > 0 && attempts >= j.job.Attempts
+}
+
+// lingers reports whether a call has returned late after its cancellation.
+func (j *jobCall) lingers() bool {
+	return (j.lock || !j.succeeded) && j.to > max(j.cancelled, j.work.to)+time.Second/2
+}
+
+// mayHaveUsed returns how many attempts of a call's key can have been used apart from its own run. Only a fault lets a caller
+// use one without running.
+func (h *history) mayHaveUsed(j *jobCall, others counter) int {
+	earlier := func(o *jobCall) bool { return o.key == j.key && o.from <= j.waiting().to }
+	faulty := func(o *jobCall) bool { return earlier(o) && !h.calm(span{o.from, o.waiting().to + time.Second}) }
+	if faulty(j) || others(faulty) > 0 {
+		return math.MaxInt32
+	}
+	return others(func(o *jobCall) bool { return earlier(o) && o.runs > 0 })
 }
 
 func (h *history) isTrue(j *jobCall, others counter) bool {
@@ -297,14 +318,8 @@ func (h *history) isTrue(j *jobCall, others counter) bool {
 		return others(func(o *jobCall) bool {
 			return o.job.Period == j.job.Period && o.period.After(j.period) && o.from <= j.to && (j.by.hasWrongDate() || !o.by.hasWrongDate())
 		}) > 0
-	case is(client.ErrNoAttemptsLeft): // a caller that fails or leaves may use an attempt without running
-		own := 0
-		if !calm {
-			own = j.job.Attempts
-		}
-		return j.job.Attempts > 0 && j.job.Attempts <= others(func(o *jobCall) bool {
-			return o.key == j.key && o.from <= j.to && (o.runs > 0 || !h.calm(o.span) || errors.Is(o.answer, errGaveUp) || errors.Is(o.answer, errExiting))
-		})+own
+	case is(client.ErrNoAttemptsLeft):
+		return j.job.Attempts > 0 && j.job.Attempts <= h.mayHaveUsed(j, others)
 	case is(client.ErrBusy):
 		return j.job.Scope.NoWait && (!calm || others(func(o *jobCall) bool { return h.competes(o, j) }) > 0)
 	case is(client.ErrHistoryLost):
@@ -317,7 +332,7 @@ func (h *history) isTrue(j *jobCall, others counter) bool {
 
 // competes reports whether o may have held the scope while j waited.
 func (h *history) competes(o, j *jobCall) bool {
-	return span{o.from, o.to + time.Second}.meets(j.span) && (o.runs > 0 || !errors.Is(o.answer, errGaveUp)) || h.leftBehind(o).meets(j.span)
+	return span{o.from, o.to + time.Second}.meets(j.span) && (o.runs > 0 || !errors.Is(o.answer, errGaveUp) || h.has(withCancellations)) || h.leftBehind(o).meets(j.span)
 }
 
 func (h *history) starves(j *jobCall, others counter) bool {
@@ -353,7 +368,8 @@ func (h *history) judgeTrail(records []*controlpb.AuditRecord) {
 			elections++
 		}
 	}
-	jobs, scopes := len(h.calls), map[string]bool{}
+	jobs := len(slices.DeleteFunc(slices.Clone(h.calls), func(j *jobCall) bool { return j.lock }))
+	scopes := map[string]bool{}
 	for _, c := range h.campaigns {
 		for _, scope := range c.scopes {
 			scopes[scope] = true
@@ -366,7 +382,7 @@ func (h *history) judgeTrail(records []*controlpb.AuditRecord) {
 	}
 	// Each change may move every long-lived scope, and end every session.
 	changes := 1 + len(h.troubles) + len(h.campaigns) + h.changes
-	if most := 6*jobs + changes*(5+3*len(scopes)); len(records) > most {
+	if most := 6*len(h.calls) + changes*(5+3*len(scopes)); len(records) > most {
 		h.breach(ruleRecords, "cost", "the trail has %d records, and may have %d", len(records), most)
 	}
 }

@@ -33,6 +33,7 @@ var worlds = []struct {
 }{
 	{"mixed", 10, 20, drawMix, (*world).playMixed},
 	{"routing", 5, 10, drawRouting, (*world).playMixed},
+	{"calls", 6, 16, drawCalls, (*world).playMixed},
 	{"containers", 6, 12, drawContainers, (*world).playContainers},
 	{"rush", 2, 4, drawRush, (*world).playRush},
 	{"fleet", 2, 8, drawFleet, (*world).playFleet},

@@ -33,7 +33,7 @@ func addOutcomes(resign *logpb.Resign, finished []*controlpb.RunOutcome) error {
 		if err := checkPositive("fenceToken", o.GetFenceToken()); err != nil {
 			return inList("finished", i, err)
 		}
-		resign.Finished = append(resign.Finished, &logpb.RunOutcome{Scope: o.GetScope(), Fence: o.GetFenceToken(), Succeeded: o.GetSucceeded(), Error: o.GetError()})
+		resign.Finished = append(resign.Finished, &logpb.RunOutcome{Scope: o.GetScope(), Fence: o.GetFenceToken(), Succeeded: o.GetSucceeded(), Error: o.GetError(), Unstarted: o.GetUnstarted()})
 		if !slices.ContainsFunc(resign.GivenUp, func(l *logpb.Leadership) bool { return l.Scope == o.GetScope() && l.Fence == o.GetFenceToken() }) {
 			resign.GivenUp = append(resign.GivenUp, &logpb.Leadership{Scope: o.GetScope(), Fence: o.GetFenceToken()})
 		}
@@ -43,7 +43,7 @@ func addOutcomes(resign *logpb.Resign, finished []*controlpb.RunOutcome) error {
 
 func outcomesProto(finished []*logpb.RunOutcome) (all []*controlpb.RunOutcome) {
 	for _, o := range finished {
-		all = append(all, &controlpb.RunOutcome{Scope: o.GetScope(), FenceToken: o.GetFence(), Succeeded: o.GetSucceeded(), Error: o.GetError()})
+		all = append(all, &controlpb.RunOutcome{Scope: o.GetScope(), FenceToken: o.GetFence(), Succeeded: o.GetSucceeded(), Error: o.GetError(), Unstarted: o.GetUnstarted()})
 	}
 	return all
 }

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -12,7 +12,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// ErrBusy means that another process leads a scope that has [Scope.NoWait] set, or that an operator has cordoned the scope.
+// ErrBusy means that another process leads a scope that has [Scope.NoWait] set, or that an operator has cordoned the scope
+// or this process.
 var ErrBusy = errors.New("another process leads the scope")
 
 // The pause between two checks for another leader doubles from the first to the second value.
@@ -40,10 +41,10 @@ func (r *run) endIfBusy(scope string) {
 	}
 }
 
-// cordonedError is the [ErrBusy] of a cordoned scope.
-type cordonedError struct{ scope string }
+// cordonedError is the [ErrBusy] of a cordon.
+type cordonedError string
 
-func (e cordonedError) Error() string { return scopeCordoned + " " + e.scope }
+func (e cordonedError) Error() string { return string(e) }
 func (cordonedError) Unwrap() error   { return ErrBusy }
 
 // ownCallError is the [ErrBusy] of a scope for which another call of this client has the turn.
@@ -58,17 +59,14 @@ func (ownCallError) Unwrap() error { return ErrBusy }
 func (r *run) whyBusy(scope string, own core.SessionID) error {
 	c, request := r.client, &controlpb.ExplainWaitRequest{Scope: scope, Session: uint64(own), Linearizable: true}
 	answer, _ := c.explainWait(r.ctx, c, request, c.busyFromLists) // without an answer, the caller asks again
+	if !answer.GetStop() {
+		return nil
+	}
 	if leader := answer.GetLeader(); leader != nil {
 		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, leader.GetLeaderId(), scope, leader.GetIssuedAt().AsTime().Local().Format(time.DateTime+" MST"))
 	}
 	if answer.GetObstacle() == obstacle.ScopeCordoned {
-		return cordonedError{scope}
+		return cordonedError(scopeCordoned + " " + scope)
 	}
-	return nil
-}
-
-// isCordoned is false if the cluster does not answer, or is too old to cordon scopes.
-func (c *Client) isCordoned(ctx context.Context, scope string, linearizable bool) bool {
-	list, _ := controlpb.NewLeadershipScopeCordonServiceClient(c).ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: scope, Linearizable: linearizable})
-	return len(list.GetCordons()) > 0
+	return cordonedError(cmp.Or(answer.GetReason().GetDetail(), c.describe(answer).Detail))
 }

@@ -136,7 +136,7 @@ func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() b
 		asked: map[string]*run{}, manual: manual{led: map[string]uint64{}}, signing: make(chan struct{}, maxSigning),
 		wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1),
 		opened: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
-		jobs: jobs{calls: map[string]*jobCall{}, opening: rand.Text()},
+		jobs: jobs{calls: map[string]*jobCall{}, lines: map[string][]*jobCall{}, strays: map[string]bool{}, opening: rand.Text()},
 	}
 	c.transmit = c.send
 	var memberErr, dialErr error

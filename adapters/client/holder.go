@@ -48,10 +48,20 @@ type resignation struct {
 	confirmed chan struct{}
 }
 
+// released returns a channel that is closed when the registry has answered the resignation of a scope, and its result.
+func (c *Client) released(h *holder, scope string) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	confirmed := make(chan struct{})
+	h.resigning = append(h.resigning, resignation{scope, confirmed})
+	h.confirmResignations()
+	return confirmed
+}
+
 // confirmResignations ends the waits that are over. The client's mu is held.
 func (h *holder) confirmResignations() {
 	h.resigning = slices.DeleteFunc(h.resigning, func(r resignation) bool {
-		over := !h.member.Resigning(r.scope)
+		over := !h.member.Resigning(r.scope) && !h.member.Reporting(r.scope)
 		if over {
 			close(r.confirmed)
 		}

@@ -110,7 +110,8 @@ func JobRunOf(ctx context.Context) (JobRun, bool) {
 // after the work and before the record, the work runs again. The cluster remembers the latest [core.MaxJobKeys] keys of
 // a scope.
 //
-// Concurrent calls on one client for the same scope take turns.
+// Concurrent calls on one client for the same scope take turns, by priority and then by order of arrival. Once ctx has ended,
+// RunJob returns within 0.2 s, unless f is running or its success is being recorded.
 func (c *Client) RunJob(ctx context.Context, j Job, f func(ctx context.Context, t Token) error) (ran bool, err error) {
 	return c.runJob(ctx, "RunJob", j, f)
 }

@@ -16,17 +16,21 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/jobcall"
+	"github.com/omnirelay/leadership/internal/base/secret"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // recordWithin is how long a job waits for the cluster to confirm a success, unless its lease is longer.
 const recordWithin = time.Minute
 
-// jobState is where a call of RunJob stands. The service chooses between taking, watching and campaigning.
+// leaveWithin is how long a call whose context has ended waits for its clean-up, which then goes on without it.
+const leaveWithin = 200 * time.Millisecond
+
+// jobState is where a call of RunJob or Lock stands. The service chooses between taking, watching and campaigning.
 type jobState int
 
 const (
@@ -38,9 +42,10 @@ const (
 	jobRunning                     // its function has been started
 )
 
-// jobCall is one call of RunJob.
+// jobCall is one call of RunJob or Lock.
 type jobCall struct {
 	Job
+	lock     bool // it has no key, and records nothing
 	client   *Client
 	id       string
 	f        func(ctx context.Context, t Token) error
@@ -54,29 +59,40 @@ type jobCall struct {
 	reported         atomic.Bool // it has waited long enough to be listed
 
 	// Guarded by the client's mu.
-	state    jobState
-	grants   map[*holder]Token // that have arrived during a take
-	settled  chan struct{}     // closed at the end of the latest take
-	released error             // why the key must not run, once a candidate knows that
-	ttl      time.Duration     // of a run that was taken
-	fence    uint64            // under which f has run; 0: it has not
-	result   error             // of f
+	state     jobState
+	left      bool              // its context has ended, so f must not be called
+	grants    map[*holder]Token // that have arrived during a take; nil: none is held back
+	settled   chan struct{}     // closed at the end of the latest take
+	released  error             // why the key must not run, once a candidate knows that
+	ttl       time.Duration     // of a run that was taken
+	begun     uint64            // the latest fence under which a run may have begun
+	fence     uint64            // under which f was called; 0: it was not
+	result    error             // of f
+	unstarted bool              // f says that it has not started the work
 
-	granted chan struct{} // holds a token when grants has changed
-	answer  chan string   // takes the registry's objection to the result, which is empty if it was recorded
-	over    chan struct{} // closed when the call's turn ends
+	granted  chan struct{} // holds a token when grants has changed
+	answer   chan string   // takes the registry's objection to the result, which is empty if it was recorded
+	turn     chan struct{} // closed when the call's turn comes
+	returned chan struct{} // closed when f has ended
 }
 
-func (c *Client) runJob(ctx context.Context, method string, job Job, f func(ctx context.Context, t Token) error) (ran bool, err error) {
+func (c *Client) newCall(ctx context.Context, job Job, f func(ctx context.Context, t Token) error) *jobCall {
 	j := &jobCall{
-		Job: job, client: c, id: rand.Text(), f: f, run: JobRun{Key: job.Key}, grants: map[*holder]Token{},
-		granted: make(chan struct{}, 1), answer: make(chan string, 1), over: make(chan struct{}),
+		Job: job, client: c, id: rand.Text(), f: f, run: JobRun{Key: job.Key},
+		granted: make(chan struct{}, 1), answer: make(chan string, 1), turn: make(chan struct{}), returned: make(chan struct{}),
 	}
 	if d, limited := jobcall.Timeout(ctx); limited {
 		j.timeout = durationpb.New(d)
 	}
 	j.noteSilence()
-	err = j.do(ctx)
+	return j
+}
+
+func (c *Client) runJob(ctx context.Context, method string, job Job, f func(ctx context.Context, t Token) error) (ran bool, err error) {
+	j := c.newCall(ctx, job, f)
+	if err = job.check(); err == nil {
+		err = j.call(ctx)
+	}
 	switch ran = j.fence != 0; {
 	case j.result != nil:
 		return ran, j.result
@@ -88,10 +104,43 @@ func (c *Client) runJob(ctx context.Context, method string, job Job, f func(ctx 
 	return ran, nil
 }
 
+// call returns when the call is over, or soon after ctx has ended, unless f is running or its success is being recorded. From then
+// on, fence and result do not change.
+func (j *jobCall) call(ctx context.Context) error {
+	if ctx.Done() == nil {
+		return j.do(ctx)
+	}
+	done := make(chan error, 1)
+	go func() { done <- j.do(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	j.client.mu.Lock()
+	called := j.fence != 0
+	j.left = true
+	j.client.mu.Unlock()
+	if called {
+		if <-j.returned; j.result == nil && !j.lock {
+			return <-done
+		}
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(leaveWithin):
+		return context.Cause(ctx)
+	}
+}
+
 func (j *jobCall) do(ctx context.Context) error {
 	c := j.client
 	c.mu.Lock()
-	err := cmp.Or(j.check(), c.mayStand())
+	err := c.mayStand()
+	if j.lock {
+		err = c.mayCampaign()
+	}
 	c.mu.Unlock()
 	if err != nil {
 		return err
@@ -99,10 +148,10 @@ func (j *jobCall) do(ctx context.Context) error {
 	if j.Period != (Period{}) && !j.awaitPeriod(ctx) {
 		return context.Cause(ctx)
 	}
+	defer j.leaveLine()
 	if err := j.awaitTurn(ctx); err != nil {
 		return err
 	}
-	defer j.leaveTurn()
 	for {
 		r, err := j.obey(ctx)
 		switch {
@@ -151,51 +200,6 @@ func (j *jobCall) awaitPeriod(ctx context.Context) bool {
 	return backoff.Sleep(ctx, max(start.Sub(now), 0))
 }
 
-// awaitTurn waits until no other call on this client uses the scope. Unless it fails, the caller must call leaveTurn.
-func (j *jobCall) awaitTurn(ctx context.Context) error {
-	if j.tryTurn() == nil {
-		return nil
-	}
-	if err := j.lookUp(ctx); err != nil {
-		return err
-	}
-	return j.whileDue(ctx, func(ctx context.Context, _ func()) error { return j.queue(ctx) })
-}
-
-// queue is awaitTurn without regard to a key.
-func (j *jobCall) queue(ctx context.Context) error {
-	for other := j.tryTurn(); other != nil; other = j.tryTurn() {
-		if j.Scope.NoWait {
-			return ownCallError{j.Scope.ID}
-		}
-		select {
-		case <-other.over:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-// tryTurn returns nil if it has got the turn, and otherwise the call that has it.
-func (j *jobCall) tryTurn() (other *jobCall) {
-	c := j.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if other = c.jobs.calls[j.Scope.ID]; other == nil {
-		c.jobs.calls[j.Scope.ID] = j
-	}
-	return other
-}
-
-func (j *jobCall) leaveTurn() {
-	c := j.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.jobs.calls, j.Scope.ID)
-	close(j.over)
-}
-
 func (j *jobCall) enter(state jobState) {
 	j.client.mu.Lock()
 	defer j.client.mu.Unlock()
@@ -204,11 +208,20 @@ func (j *jobCall) enter(state jobState) {
 
 // awaitEnd returns when a run is over, and the result of f, if any, is recorded.
 func (j *jobCall) awaitEnd(ctx context.Context, r *run) error {
-	defer r.forget()
-	if err := r.wait(); j.fence == 0 {
+	err := r.wait()
+	if j.lock {
+		r.forget() // Close need not wait for the release, because it ends the session
+		r.awaitResignation(j.Scope.ID)
 		return cmp.Or(err, context.Cause(ctx))
 	}
-	return j.awaitRecord(ctx)
+	defer r.forget()
+	if j.fence != 0 {
+		return j.awaitRecord(ctx)
+	}
+	if j.begun != 0 { // the next take must find the attempt returned
+		r.awaitResignation(j.Scope.ID)
+	}
+	return cmp.Or(err, context.Cause(ctx))
 }
 
 // permission is the answer with which a run has begun.
@@ -217,12 +230,41 @@ type permission interface {
 	GetTraced() bool
 }
 
+// commit reports whether f may be called. If so, the caller waits for it.
+func (j *jobCall) commit(t Token) bool {
+	j.client.mu.Lock()
+	defer j.client.mu.Unlock()
+	if !j.left {
+		j.state, j.fence = jobRunning, t.Fence
+	}
+	return !j.left
+}
+
+// finish releases a leadership with the result of its run. It returns false if no run can have begun under it. mu is held.
+func (j *jobCall) finish(h *holder, t Token, result error) bool {
+	switch {
+	case j == nil || j.lock || j.begun != t.Fence:
+		return false
+	case j.fence != t.Fence || j.unstarted:
+		h.member.GiveBack(t.Scope, t.Fence)
+	default:
+		h.member.Finish(t.Scope, t.Fence, secret.Error(result)) // an older node would store it unmasked
+	}
+	return true
+}
+
 // work calls f, and ends r.
 func (j *jobCall) work(ctx context.Context, r *run, t Token, begun permission) error {
 	c, l, run := j.client, ctx.Value(leaseKey{}).(*leaseContext), j.run
+	if !j.commit(t) {
+		r.cancel(ErrReturned)
+		return nil
+	}
 	run.Attempt = int(begun.GetAttempts())
 	run.MayRepeat = j.forgotten.Load() > 0 && j.period == nil && run.Attempt == 1
-	l.job = &run
+	if !j.lock {
+		l.job = &run
+	}
 	if j.OverdueAfter > 0 && !begun.GetTraced() {
 		c.logger.Warn("the time after which the job is overdue is ignored; upgrade all nodes, or run omnirelay store upgrade in direct mode",
 			"scope", t.Scope, "overdueAfter", j.OverdueAfter)
@@ -238,8 +280,12 @@ func (j *jobCall) work(ctx context.Context, r *run, t Token, begun permission) e
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		j.fence, j.result = t.Fence, result
+		if e, ok := errors.AsType[jobcall.Unstarted](result); ok {
+			j.unstarted, result = true, e.Why
+		}
+		j.result = result
 		r.cancel(ErrReturned)
+		close(j.returned)
 	}()
 	result = j.f(ctx, t)
 	return result
@@ -266,7 +312,7 @@ func (j *jobCall) finalRefusal(err error) error {
 // jobFinished passes the registry's answer to the call of Once that waits for it. mu is held.
 func (c *Client) jobFinished(change lease.MemberChange) {
 	for _, r := range c.runs {
-		if r.job != nil && r.job.fence == change.Token.Fence {
+		if r.job != nil && r.job.fence == change.Token.Fence && len(r.job.answer) == 0 {
 			r.job.answer <- change.Reason
 		}
 	}

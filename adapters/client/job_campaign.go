@@ -17,6 +17,9 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 	r := j.client.newRun(ctx, nil)
 	defer r.cancel(nil)
 	r.job, r.f = j, func(ctx context.Context, t Token) error {
+		if j.lock {
+			return j.work(ctx, r, t, &controlpb.BeginRunResponse{})
+		}
 		begun, err := j.begin(ctx, r, t)
 		if begun == nil {
 			return err // the client campaigns again, unless r has ended
@@ -24,10 +27,14 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 		stopWatching()
 		return j.work(ctx, r, t, begun)
 	}
-	if err := r.begin([]Scope{j.Scope}); err != nil {
+	err := r.begin([]Scope{j.Scope})
+	j.client.mu.Lock()
+	j.passGrants() // of a take whose answer was lost
+	j.client.mu.Unlock()
+	if err != nil {
 		return err
 	}
-	err := j.awaitEnd(ctx, r)
+	err = j.awaitEnd(ctx, r)
 	if errors.Is(err, ErrBusy) { // the other leader may have completed the key
 		return cmp.Or(j.lookUp(ctx), err)
 	}
@@ -45,13 +52,15 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginR
 		MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
 	}
 	answer, err := controlpb.NewLeadershipJobServiceClient(c).BeginRun(ctx, request)
-	if err == nil && !answer.GetCompleted() && ctx.Err() == nil {
-		j.enter(jobRunning)
-		return answer, nil
-	}
-	over := ctx.Err() != nil
+	allowed, over := err == nil && !answer.GetCompleted(), ctx.Err() != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if allowed || err != nil && j.Attempts > 0 && j.finalRefusal(err) == nil { // the answer may have been lost
+		j.begun = t.Fence
+	}
+	if allowed && !over {
+		return answer, nil
+	}
 	j.state = jobCampaigning
 	if answer.GetCompleted() {
 		j.released = verdictError(cmp.Or(answer.GetVerdict(), core.KeyCompleted))

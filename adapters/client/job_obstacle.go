@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -92,19 +92,17 @@ func (c *Client) explainJob(ctx context.Context, scope string) (Waiting, bool) {
 
 // obstacleWithoutSession asks who leads a scope.
 func (c *Client) obstacleWithoutSession(ctx context.Context, scope string) Waiting {
-	leaders, err := controlpb.NewLeadershipRegistryServiceClient(c).ListLeaders(ctx, &controlpb.ListLeadersRequest{Scope: scope, Linearizable: true})
+	answer, err := c.explainWait(ctx, c, &controlpb.ExplainWaitRequest{Scope: scope, Linearizable: true}, c.busyFromLists)
+	w := Waiting{Obstacle: Vacant, Detail: cmp.Or(answer.GetReason().GetDetail(), noLeaderYet)}
 	switch failed := err != nil && status.Code(err) != codes.NotFound; {
 	case failed && c.o.Copy == nil:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node serves this process: " + status.Convert(err).Message()}
+		w = Waiting{Obstacle: Unreachable, Detail: "no node serves this process: " + status.Convert(err).Message()}
 	case failed:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: storeUnusable}
-	case len(leaders.GetTokens()) == 0 && c.isCordoned(ctx, scope, true):
-		return Waiting{Scope: scope, Obstacle: Cordoned, Detail: scopeCordoned}
-	case len(leaders.GetTokens()) == 0:
-		return Waiting{Scope: scope, Obstacle: Vacant, Detail: noLeaderYet}
+		w = Waiting{Obstacle: Unreachable, Detail: storeUnusable}
+	case answer.GetStop():
+		w = c.describe(answer)
+		w.Detail = cmp.Or(answer.GetReason().GetDetail(), w.Detail)
 	}
-	leader := leaders.GetTokens()[0]
-	w := Waiting{Scope: scope, Obstacle: Led, Leader: leader.GetLeaderId(), Since: leader.GetIssuedAt().AsTime()}
-	w.Detail = runqueue.LedBy(Token{LeaderID: w.Leader, Process: leader.GetProcess(), IssuedAtWall: w.Since.UnixNano()}, nil).Detail
+	w.Scope = scope
 	return w
 }

@@ -21,11 +21,13 @@ const (
 
 // jobs is the state of a client's jobs. The client's mu guards it.
 type jobs struct {
-	calls    map[string]*jobCall // by scope, the call whose turn it is
-	sessions []*jobSession       // only in direct mode
-	opening  string              // the request id that concurrent takes share, so that they open one session
-	takes    int                 // calls in the state jobTaking
-	busy     sync.WaitGroup      // counts the sessions and the takes
+	calls    map[string]*jobCall   // by scope, the call whose turn it is
+	lines    map[string][]*jobCall // by scope, the calls that wait for their turn
+	strays   map[string]bool       // see noteStray
+	sessions []*jobSession         // only in direct mode
+	opening  string                // the request id that concurrent takes share, so that they open one session
+	takes    int                   // calls in the state jobTaking
+	busy     sync.WaitGroup        // counts the sessions and the takes
 	unclosed error
 }
 
@@ -56,6 +58,13 @@ func (c *Client) sessionsForRuns() (ids []uint64) {
 	return ids
 }
 
+// refreshSessions keeps a repeated request from naming a session that was lost meanwhile.
+func (c *Client) refreshSessions(r *controlpb.TakeRunRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.Sessions = c.sessionsForRuns()
+}
+
 // holderOf returns the holder of the session of a run, and adopts that session if it is new. mu is held.
 func (c *Client) holderOf(opened *controlpb.OpenSessionResponse, offered []uint64) (*holder, error) {
 	id := core.SessionID(opened.GetSession())
@@ -63,7 +72,7 @@ func (c *Client) holderOf(opened *controlpb.OpenSessionResponse, offered []uint6
 		c.jobs.sessions[i].usedAt = time.Now()
 		return &c.jobs.sessions[i].holder, nil
 	}
-	if slices.Contains(offered, uint64(id)) {
+	if c.o.Copy == nil || slices.Contains(offered, uint64(id)) {
 		return &c.holder, nil
 	}
 	return c.adopt(opened)
@@ -152,7 +161,7 @@ func (c *Client) closeIfUnused(s *jobSession) bool {
 		}
 		s.ending = time.Now()
 	}
-	if s.member.Session() != 0 { // otherwise the next session must first replace the lost one
+	if s.member.Session() != 0 && !s.member.Reporting("") { // otherwise the next session must first replace the lost one, or report
 		s.member.Close()
 	}
 	if c.closing && !s.member.Closed() && time.Since(s.ending) >= min(s.ttl, closeWithin) {

@@ -4,122 +4,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
+	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// request returns a new request of the call. With a wait it only watches. mu is held.
-func (j *jobCall) request(wait time.Duration) *controlpb.TakeRunRequest {
-	c, s := j.client, j.Scope
-	r := &controlpb.TakeRunRequest{
-		RequestId: rand.Text(), CallId: j.id, Scope: s.ID, Key: j.run.Key, Period: j.period, Schedule: j.schedule, Since: j.since.Load(),
-		MaxAttempts: uint32(j.Attempts), MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
-		Stand:    &controlpb.Wish{Selector: &controlpb.Selector{Kind: s.Kind, Namespace: s.Namespace, Labels: s.Labels}, Priority: s.Priority},
-		Sessions: c.sessionsForRuns(), Timeout: j.timeout, NoWait: s.NoWait, Wait: ifPositive(wait),
-	}
-	// On a cluster, jobs share the session that the client opens on its stream.
-	if o := &c.o; o.Copy != nil && j.withoutCandidacy() {
-		r.FixedTtl, r.Open = o.Copy.JobTTL() != 0, &controlpb.OpenSessionRequest{
-			RequestId: c.jobs.opening, MemberId: o.MemberID, Process: o.Process, Address: o.Address, Labels: o.Labels,
-			Weight: proto.Uint32(max(o.Weight, 1)), Ttl: durationpb.New(cmp.Or(o.Copy.JobTTL(), o.TTL)),
-		}
-	}
-	return r
-}
-
-func ifPositive(d time.Duration) *durationpb.Duration {
-	if d <= 0 {
-		return nil
-	}
-	return durationpb.New(d)
-}
-
-// look asks the service what to do, and takes nothing.
-func (j *jobCall) look(ctx context.Context, wait time.Duration) (*controlpb.TakeRunResponse, error) {
-	j.client.mu.Lock()
-	request := j.request(wait)
-	j.client.mu.Unlock()
-	return j.consult(ctx, request)
-}
-
-// consult repeats a request until it is answered.
-func (j *jobCall) consult(ctx context.Context, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
-	// A campaign decides as well as an answer, except that an older node would ignore a limit on attempts.
-	needsAnswer := r.Open != nil || j.Attempts > 0
-	for try := 1; ; try++ {
-		answer, err := j.send(ctx, r, needsAnswer)
-		switch {
-		case err == nil:
-			j.note(answer)
-			return answer, nil
-		case ctx.Err() != nil:
-			return nil, context.Cause(ctx)
-		case !needsAnswer:
-			return &controlpb.TakeRunResponse{Next: string(runqueue.Campaign), Verdict: core.KeyDue}, nil
-		case j.finalRefusal(err) != nil:
-			return nil, j.finalRefusal(err)
-		}
-		if j.noteSilence(); !j.pause(ctx, retryPause(minCallPause, maxCallPause, try)) {
-			return nil, cmp.Or(context.Cause(ctx), ErrClosed)
-		}
-	}
-}
-
-func (j *jobCall) send(ctx context.Context, r *controlpb.TakeRunRequest, needsAnswer bool) (*controlpb.TakeRunResponse, error) {
-	wait := r.GetWait().AsDuration()
-	if r.Open != nil && wait == 0 {
-		wait = core.DefaultMaxElectionWindow
-	}
-	if r.Open != nil || !needsAnswer {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, wait+lookupWithin)
-		defer cancel()
-	}
-	answer, err := controlpb.NewLeadershipRunServiceClient(j.client).TakeRun(ctx, r, longPoll{wait: wait})
-	if unsupported(err) && r.Open == nil {
-		return j.consultOldNode(ctx, r)
-	}
-	return answer, err
-}
-
-// consultOldNode derives the answer of a node before release 0.6 from the verdict on the key.
-func (j *jobCall) consultOldNode(ctx context.Context, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
-	key, err := j.ask(ctx, r.GetWait().AsDuration())
-	answer := &controlpb.TakeRunResponse{Next: string(runqueue.Campaign), Revision: key.GetRevision(), Verdict: key.GetVerdict(), ForgottenKeys: key.GetForgottenKeys()}
-	if run := key.GetRunning(); run != nil {
-		answer.Obstacle = &controlpb.RunObstacle{Kind: runqueue.Led, Detail: run.MemberId + " is running " + run.Key, MemberId: run.MemberId, Since: run.StartedAt}
-	}
-	switch {
-	case answer.Verdict != core.KeyDue, answer.Obstacle != nil && r.NoWait:
-		answer.Next = string(runqueue.Stop)
-	case key.GetCrowded() && len(r.Sessions) == 0:
-		answer.Next = string(runqueue.Watch)
-	}
-	return answer, err
-}
-
-// whyStop returns the error for an answer that ends the call without a run.
-func (j *jobCall) whyStop(answer *controlpb.TakeRunResponse) error {
-	switch o := answer.GetObstacle(); {
-	case answer.GetVerdict() != core.KeyDue:
-		return verdictError(answer.GetVerdict())
-	case runqueue.Step(answer.GetNext()) != runqueue.Stop:
-		return fmt.Errorf("the cluster tells this job to %.40q; upgrade this program", answer.GetNext())
-	case o.GetKind() == runqueue.ScopeCordoned:
-		return cordonedError{j.Scope.ID}
-	case o == nil:
-		return ErrBusy
-	default:
-		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, o.GetMemberId(), j.Scope.ID, o.GetSince().AsTime().Local().Format(time.DateTime+" MST"))
-	}
-}
+// standAfter is how long a scope that was taken is held without a candidacy. Priorities and rebalancing move a lock only if its
+// holder campaigns, and a node tells a member of a lost grant by refusing its candidacy.
+const standAfter = 500 * time.Millisecond
 
 // take tries to begin the run. If it returns one, f has been started under ctx. Otherwise the answer says what to do.
 func (j *jobCall) take(ctx, waiting context.Context) (r *run, answer *controlpb.TakeRunResponse, err error) {
@@ -127,27 +22,33 @@ func (j *jobCall) take(ctx, waiting context.Context) (r *run, answer *controlpb.
 		return nil, nil, context.Cause(waiting)
 	}
 	request, err := j.beginTake()
-	if err != nil {
-		return nil, nil, err
+	if request == nil {
+		return nil, mustCampaign(), err
 	}
 	defer func() { j.endTake(request, answer) }()
-	if request.Open != nil { // a caller that leaves must learn of a run that has begun, to release it
-		lingering, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-		defer cancel(nil)
-		left := waiting
-		defer context.AfterFunc(left, func() { time.AfterFunc(answerWithin, func() { cancel(context.Cause(left)) }) })()
-		waiting = lingering
+	lingering := waiting
+	if request.ShareSession { // a caller that leaves must learn of a run that has begun, to give it back
+		var cancel context.CancelFunc
+		lingering, cancel = context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(waiting, func() { time.AfterFunc(answerWithin, cancel) })()
 	}
 	// Without a lease in time, the same request shows whether the run has ended meanwhile.
-	for r == nil && err == nil {
-		if answer, err = j.consult(waiting, request); runqueue.Step(answer.GetNext()) != runqueue.Run {
-			break
+	for h := &j.client.holder; ; j.client.refreshSessions(request) {
+		answer, err = j.consult(waiting, lingering, request)
+		if runqueue.Step(answer.GetNext()) == runqueue.Run {
+			if h, r, err = j.awaitLease(ctx, request, answer); r == nil && err == nil {
+				continue
+			}
 		}
-		r, err = j.awaitLease(ctx, request, answer)
+		if r == nil && h != nil && answer.GetFenceToken() != 0 {
+			j.giveBack(lingering, h, answer.GetFenceToken())
+		}
+		return r, answer, err
 	}
-	return r, answer, err
 }
 
+// beginTake returns nil if there is nothing to ask.
 func (j *jobCall) beginTake() (*controlpb.TakeRunRequest, error) {
 	c := j.client
 	sel, _ := j.Scope.selector() // it was checked
@@ -156,18 +57,29 @@ func (j *jobCall) beginTake() (*controlpb.TakeRunRequest, error) {
 	if c.closing {
 		return nil, ErrClosed
 	}
-	if c.withdrawEnded(); c.o.Copy != nil && (c.runFor(sel) != nil || c.manual.index(sel) >= 0) {
+	c.withdrawEnded()
+	campaigns, now := c.runFor(sel) != nil || c.manual.index(sel) >= 0, c.clock.Now()
+	// Without a lease, a campaign is as quick, because it travels with the opening of the session.
+	ready := !campaigns && c.member.Until(now).Sub(now) > c.o.Margin && !c.member.Unanswered(j.Scope.ID) && !c.member.Resigning(j.Scope.ID)
+	switch {
+	case campaigns && c.o.Copy != nil:
 		return nil, errCampaignsAlready(sel)
+	case j.lock && (!ready || c.metOldNodes()):
+		return nil, nil
 	}
 	c.linkWitness()
 	c.jobs.busy.Add(1)
 	c.jobs.takes++
 	j.state, j.settled = jobTaking, make(chan struct{})
-	return j.request(0), nil
+	request := j.request(0)
+	if request.ShareSession = ready || c.o.Copy != nil; request.ShareSession {
+		j.grants = map[*holder]Token{}
+	}
+	return request, nil
 }
 
 func (j *jobCall) endTake(request *controlpb.TakeRunRequest, answer *controlpb.TakeRunResponse) {
-	c := j.client
+	c, next := j.client, runqueue.Step(answer.GetNext())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.jobs.busy.Done()
@@ -175,19 +87,66 @@ func (j *jobCall) endTake(request *controlpb.TakeRunRequest, answer *controlpb.T
 	if c.jobs.takes--; j.state == jobTaking {
 		j.state = jobWatching
 	}
-	if (answer == nil || runqueue.Step(answer.GetNext()) == runqueue.Take) && request.GetOpen().GetRequestId() == c.jobs.opening {
+	if (answer == nil || next == runqueue.Take) && request.GetOpen().GetRequestId() == c.jobs.opening {
 		c.jobs.opening = rand.Text() // it may have opened a session that is of no use
 	}
-	for h, t := range j.grants {
+	if next != runqueue.Campaign {
+		j.passGrants()
+	}
+}
+
+// passGrants stops holding leaderships back. mu is held.
+func (j *jobCall) passGrants() {
+	c, grants := j.client, j.grants
+	j.grants = nil
+	for h, t := range grants {
 		c.gained(h, c.clock.Now(), t)
 		h.poke()
 	}
-	clear(j.grants)
 }
 
-// awaitLease calls f as soon as this process holds the lease of a run that has begun. It returns nil and no error after a while
+// giveBack releases what a take has won for a function that is not called, and waits for the registry's answer.
+func (j *jobCall) giveBack(ctx context.Context, h *holder, fence uint64) {
+	c := j.client
+	c.mu.Lock()
+	if !slices.Contains(slices.Collect(c.holders), h) {
+		h = &c.holder
+	}
+	if h == &c.holder && !c.closing {
+		c.start() // only a session can report
+	}
+	h.member.GiveBack(j.Scope.ID, fence)
+	h.poke()
+	c.mu.Unlock()
+	select {
+	case <-c.released(h, j.Scope.ID):
+	case <-ctx.Done():
+	case <-time.After(recordWithin):
+	}
+}
+
+// noteStray remembers that a take of a scope may yet begin a run, although its request has failed.
+func (c *Client) noteStray(scope string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.jobs.strays) >= core.MaxPending {
+		clear(c.jobs.strays)
+	}
+	c.jobs.strays[scope] = true
+}
+
+// releaseUnwanted releases a new leadership of a call that is over. mu is held.
+func (c *Client) releaseUnwanted(h *holder, t Token) {
+	if c.jobs.strays[t.Scope] {
+		h.member.GiveBack(t.Scope, t.Fence)
+	} else {
+		h.member.GiveUp(t.Scope, t.Fence)
+	}
+}
+
+// awaitLease calls f as soon as this process holds the lease of a run that has begun. It returns no run and no error after a while
 // without that lease.
-func (j *jobCall) awaitLease(ctx context.Context, request *controlpb.TakeRunRequest, answer *controlpb.TakeRunResponse) (*run, error) {
+func (j *jobCall) awaitLease(ctx context.Context, request *controlpb.TakeRunRequest, answer *controlpb.TakeRunResponse) (*holder, *run, error) {
 	c := j.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,13 +155,11 @@ func (j *jobCall) awaitLease(ctx context.Context, request *controlpb.TakeRunRequ
 		now := c.clock.Now()
 		switch t, holds := h.member.Holds(j.Scope.ID, now); {
 		case ctx.Err() != nil || c.closing:
-			h.member.GiveUp(j.Scope.ID, answer.GetFenceToken())
-			h.poke()
-			return nil, cmp.Or(context.Cause(ctx), ErrClosed)
+			return h, nil, cmp.Or(context.Cause(ctx), ErrClosed)
 		case holds && t.Fence == answer.GetFenceToken() && int64(now) < h.until.Load():
-			return j.start(ctx, h, now, t, answer), nil
+			return h, j.start(ctx, h, now, t, answer), nil
 		case late == nil:
-			return nil, nil
+			return h, nil, nil
 		}
 		c.mu.Unlock()
 		select {
@@ -214,24 +171,41 @@ func (j *jobCall) awaitLease(ctx context.Context, request *controlpb.TakeRunRequ
 		}
 		c.mu.Lock()
 	}
-	return nil, err
+	return nil, nil, err
 }
 
 // start calls f under a run that was taken. mu is held.
 func (j *jobCall) start(ctx context.Context, h *holder, now core.Time, t Token, answer *controlpb.TakeRunResponse) *run {
 	r := j.client.newRun(ctx, nil)
-	r.holder, r.job = h, j
-	r.f = func(ctx context.Context, t Token) error { return j.work(ctx, r, t, answer) }
+	r.holder, r.job, r.taken, j.begun = h, j, true, t.Fence
+	r.f = func(ctx context.Context, t Token) error {
+		if h == &j.client.holder && (j.lock || j.client.o.Copy == nil) {
+			defer time.AfterFunc(standAfter, func() { j.standBehind(ctx, r) }).Stop()
+		}
+		return j.work(ctx, r, t, answer)
+	}
 	delete(j.grants, h)
 	j.state, j.ttl, j.client.runs = jobRunning, answer.GetSession().GetTtl().AsDuration(), append(j.client.runs, r)
 	r.gained(now, t)
 	return r
 }
 
+// standBehind adds a candidacy to a run that was taken, unless the context of its function has ended.
+func (j *jobCall) standBehind(ctx context.Context, r *run) {
+	c := j.client
+	sel, _ := j.Scope.selector() // it was checked
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx.Err() == nil && c.runFor(sel) == nil && c.manual.index(sel) < 0 && c.member.Stand(sel, j.Scope.Priority) == nil {
+		r.selectors = append(r.selectors, sel)
+		c.poke()
+	}
+}
+
 // keepsGrant holds a leadership back while a take may have won it. mu is held.
 func (c *Client) keepsGrant(h *holder, t Token) bool {
 	j := c.jobs.calls[t.Scope]
-	if j == nil || j.state != jobTaking || c.o.Copy == nil {
+	if j == nil || j.grants == nil {
 		return false
 	}
 	j.grants[h] = t

@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -54,6 +53,9 @@ func verdictError(verdict string) error {
 
 // lookUp returns why the call ends without a run, or nil.
 func (j *jobCall) lookUp(ctx context.Context) error {
+	if j.lock {
+		return nil
+	}
 	answer, err := j.look(ctx, 0)
 	if runqueue.Step(answer.GetNext()) == runqueue.Stop {
 		return j.whyStop(answer)
@@ -63,6 +65,9 @@ func (j *jobCall) lookUp(ctx context.Context) error {
 
 // whileDue calls wait with a context that ends when the key must no longer run.
 func (j *jobCall) whileDue(ctx context.Context, wait func(ctx context.Context, stopWatching func()) error) error {
+	if j.lock {
+		return wait(ctx, func() {})
+	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	waiting, stopWaiting := context.WithCancelCause(ctx)
@@ -132,16 +137,4 @@ func (j *jobCall) ask(ctx context.Context, wait time.Duration) (*controlpb.Await
 		j.forgotten.Store(answer.GetForgottenKeys())
 	}
 	return answer, err
-}
-
-// askProtocol4 finds the verdict in the list of completed keys, which is all that protocol 4 offers.
-func (j *jobCall) askProtocol4(ctx context.Context) (*controlpb.AwaitKeyResponse, error) {
-	request := &controlpb.ListJobsRequest{Scope: j.Scope.ID, Linearizable: true}
-	list, err := controlpb.NewLeadershipJobServiceClient(j.client).ListJobs(ctx, request)
-	for _, found := range list.GetJobs() {
-		if slices.Contains(found.GetCompletedKeys(), j.run.Key) {
-			return &controlpb.AwaitKeyResponse{Verdict: core.KeyCompleted}, nil
-		}
-	}
-	return &controlpb.AwaitKeyResponse{Verdict: core.KeyDue}, err
 }

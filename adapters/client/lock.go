@@ -14,50 +14,30 @@ import (
 // and should return an error. Lock records nothing about the work; use [Client.Once] for work that must not repeat.
 //
 // If f was not called, Lock returns the cause of ctx, a refusal, or [ErrClosed]. With [Scope.NoWait] it returns [ErrBusy] instead of
-// waiting for another holder, and a refusal instead of waiting at a limit on sessions.
+// waiting for another holder or the end of a cordon, and a refusal instead of waiting at a limit on sessions.
+//
+// Once ctx has ended and f is not running, Lock returns within 0.2 s. The client then completes the release by itself.
 func (c *Client) Lock(ctx context.Context, scope Scope, f func(ctx context.Context, t Token) error) error {
-	var result error
-	called := false
-	r := c.newRun(ctx, nil)
-	defer r.cancel(nil)
-	r.lock, r.f = true, func(ctx context.Context, t Token) error {
-		defer r.cancel(ErrReturned)
-		called, result = true, errAborted
-		result = f(ctx, t)
-		return result
-	}
-	if err := r.holdOnce(scope); !called {
-		return fmt.Errorf("client: Lock: %w", cmp.Or(err, context.Cause(ctx)))
-	}
-	return result
-}
-
-// holdOnce returns when the run has ended and the registry has confirmed the release, so that another process finds the scope free.
-func (r *run) holdOnce(scope Scope) error {
 	if scope.ID == "" {
-		return errors.New("scope: a lock needs one scope; set its ID")
+		return errors.New("client: Lock: scope: a lock needs one scope; set its ID")
 	}
-	turn := &jobCall{Job: Job{Scope: scope}, client: r.client, state: jobCampaigning, over: make(chan struct{})}
-	if err := context.Cause(r.ctx); err != nil {
-		return err
+	j := c.newCall(ctx, Job{Scope: scope, FailAtLimit: scope.NoWait}, f)
+	j.lock = true
+	_, invalid := scope.selector()
+	err := cmp.Or(context.Cause(ctx), invalid)
+	if err == nil {
+		err = j.call(ctx)
 	}
-	if err := turn.queue(r.ctx); err != nil {
-		return err
+	if j.fence == 0 {
+		return fmt.Errorf("client: Lock: %w", err)
 	}
-	defer turn.leaveTurn()
-	if err := r.begin([]Scope{scope}); err != nil {
-		return err
-	}
-	err := r.wait()
-	r.forget()
-	r.awaitResignation(scope.ID)
-	return err
+	return j.result
 }
 
 // failAtLimit ends the locks and jobs that must not wait for room for a session. mu is held.
 func (c *Client) failAtLimit(err error) {
 	for _, r := range c.runs {
-		if r.lock && len(r.impatient) > 0 || r.job != nil && r.job.FailAtLimit && r.job.state == jobCampaigning {
+		if r.job != nil && r.job.FailAtLimit && r.job.state == jobCampaigning {
 			r.fail(err)
 		}
 	}

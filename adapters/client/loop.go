@@ -170,6 +170,7 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 			c.failAtLimit(answer)
 		}
 	case !awaited || !final(answer) || answer.Code == core.CodeLimit && only == nil: // a command that was repeated, or went to two nodes, is answered twice
+	case only != nil && only.taken && answer.Code == core.CodeLimit: // it can do without a candidacy
 	case only != nil:
 		only.fail(answer)
 	default:
@@ -222,7 +223,7 @@ func (c *Client) gained(h *holder, now core.Time, t Token) {
 	if r := c.runOf(t); r != nil && r.holder == h {
 		r.gained(now, t)
 	} else if h != &c.holder || !c.manual.takes(t) {
-		h.member.GiveUp(t.Scope, t.Fence) // of a call that is over
+		c.releaseUnwanted(h, t)
 	}
 }
 

@@ -81,8 +81,8 @@ type run struct {
 	reporting []*logpb.Selector // those with ReportsOpen
 	serving   sync.WaitGroup
 	over      chan struct{} // closed when Run returns
-	job       *jobCall      // nil unless the run belongs to Once
-	lock      bool          // the run belongs to Lock
+	job       *jobCall      // nil unless the run belongs to a job or a lock
+	taken     bool          // it has its one leadership from a take
 
 	// By scope.
 	calls     map[string]*leaseContext // of f, that have not returned

@@ -12,7 +12,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/base/secret"
 )
 
 // The function of Run is called for a scope only while the member does not rest from that scope. A
@@ -82,20 +81,19 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 	delete(r.calls, scope)
 	c.sendWithheld(l)
 	defer l.lose()
-	if r.job != nil && len(r.selectors) == 0 { // a run that was taken has no candidacy, and so no further election
+	if r.taken {
 		r.cancel(ErrReturned)
 	}
 	if r.ctx.Err() != nil {
 		r.withdraw() // before the scope is free, or it might be given to this member again
 	}
 	if rest > 0 {
+		r.job.finish(r.holder, l.token, err)
 		r.member.Rest(scope)
 		return rest
 	}
 	r.member.Ready(scope)
-	if r.job != nil && r.job.fence == l.token.Fence {
-		r.member.Finish(scope, l.token.Fence, secret.Error(err)) // an older node would store it unmasked
-	} else if l.held {
+	if !r.job.finish(r.holder, l.token, err) && l.held {
 		r.giveUp(l.token)
 	}
 	return 0
@@ -104,13 +102,9 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 // awaitResignation returns when the registry has confirmed the resignation of a scope. Before a panic, that spares
 // the successor the wait for the lease. It waits no longer than Close would.
 func (r *run) awaitResignation(scope string) {
-	c, confirmed := r.client, make(chan struct{})
-	c.mu.Lock()
-	r.resigning = append(r.resigning, resignation{scope, confirmed})
-	r.confirmResignations()
-	c.mu.Unlock()
+	c := r.client
 	select {
-	case <-confirmed:
+	case <-c.released(r.holder, scope):
 	case <-c.ctx.Done():
 	case <-time.After(min(c.ttl(), closeWithin)):
 	}
@@ -130,7 +124,7 @@ func (c *Client) readyAfter(scope string, d time.Duration) {
 // f was not told to return.
 func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.Duration {
 	scope := l.token.Scope
-	if l.Context.Err() != nil && err != nil && r.job == nil && !r.lock && !onlySaysStop(l, err) {
+	if l.Context.Err() != nil && err != nil && r.job == nil && !onlySaysStop(l, err) {
 		r.client.logger.Warn("the leader's function failed while it was stopping", "scope", scope, "fence", l.token.Fence, "error", err)
 	}
 	if errors.Is(context.Cause(l.Context), ErrOpenTimeout) {

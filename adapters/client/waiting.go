@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -275,7 +276,7 @@ func (c *Client) describe(answer *controlpb.ExplainWaitResponse) Waiting {
 	case obstacle.ProcessCordoned:
 		return Waiting{Obstacle: Cordoned, Detail: "this process is cordoned, so it cannot be elected"}
 	}
-	return Waiting{Obstacle: Vacant, Detail: noLeaderYet}
+	return Waiting{Obstacle: Vacant, Detail: cmp.Or(answer.GetReason().GetDetail(), noLeaderYet)}
 }
 
 // nameLeader names a leader's member, and also its process if the member is this client's.

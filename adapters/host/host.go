@@ -56,6 +56,8 @@ type Options struct {
 	Evaluation time.Duration
 	// OnRecords receives new audit records, in order.
 	OnRecords func([]*core.Record)
+	// OnTurn is called at the end of each iteration of the loop, while no function of [Host.View] runs.
+	OnTurn func()
 	// OnMember is called when the member's session or one of its leaderships changes.
 	OnMember func(lease.MemberChange)
 	// OnPersist receives the duration of each write to Log.
@@ -266,6 +268,9 @@ func (h *Host) turn() error {
 	err := h.drive.Turn()
 	shortest := h.replica.Registry().ShortestTTL()
 	h.inbox.bundleFor(shortest)
+	if h.o.OnTurn != nil {
+		h.o.OnTurn()
+	}
 	h.mu.Unlock()
 	h.withMember(h.flushMember) // what the replica's answers made it say
 	h.finished(began)

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
 )
 
 // errCompleted ends a campaign whose key has already been completed.
@@ -53,7 +54,7 @@ func (c *campaign) hold(ctx context.Context, t client.Token) (err error) {
 		<-c.ended
 		err = c.result
 	case <-ctx.Done():
-		err = fmt.Errorf("%w before the command was started: %w", ErrLost, context.Cause(ctx))
+		err = jobcall.Unstarted{Why: fmt.Errorf("%w before the command was started: %w", ErrLost, context.Cause(ctx))}
 	}
 	if !c.recorded {
 		return nil // Run would only log the error

@@ -30,6 +30,9 @@ a TTL of $`+conform.TTLVariable+` milliseconds, and use these lines on its stand
 With --jobs, it tests the rules of jobs instead. The member must call the job of that scope once, with the
 key $`+conform.KeyVariable+` and the same work, and go on answering check after that call has returned.
 
+With --try-locks, $`+conform.TryVariable+` is set. The member must then try once to lock the scope without waiting,
+print busy if it gives up, and go on answering check.
+
 With --direct, it tests a package in direct mode. The member must use the store $`+conform.StoreVariable+`, and
 start $OMNIRELAY_PROGRAM as its child. The rules failover and renewal do not apply.
 
@@ -56,6 +59,8 @@ Exit codes: 0 the member passed, 1 it broke a rule or the arguments are invalid,
 	flags.StringSliceVar(&o.Rules, "rule", nil, "test only this rule; can be repeated")
 	flags.BoolVar(&o.Direct, "direct", false, "test a package in direct mode, through its child process")
 	flags.BoolVar(&o.Jobs, "jobs", false, "test the caller of a job, under the rules of jobs")
+	flags.BoolVar(&o.TryLocks, "try-locks", false, "test a lock that must not wait, under each kind of cordon")
+	cmd.MarkFlagsMutuallyExclusive("jobs", "try-locks")
 	flags.DurationVar(&o.TTL, "ttl", time.Second, "the TTL with which each scenario is tried first")
 	flags.DurationVar(&o.Timeout, "timeout", 2*time.Minute, "how long the member may take to start, or to answer a line")
 	flags.IntVar(&o.Parallel, "parallel", 4, "how many scenarios run at a time")

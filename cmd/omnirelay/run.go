@@ -71,7 +71,7 @@ Exit codes:
   69     not elected in time, and no other leader is known; the cluster may be down, or a cordon applies
   71     not elected in time because of a limit of the cluster
   74     CMD succeeded, but the cluster did not confirm the record, so CMD may run again
-  75     another process leads or the scope is cordoned, and --no-wait was given
+  75     another process leads or a cordon applies, and --no-wait was given
   79     not run, because a later period is waiting or has begun
   80     not run, because the key has used all of its --attempts
   124    CMD was stopped after --max-run-time`,

@@ -214,6 +214,9 @@ func (m *Member) stand(sel *logpb.Selector, priority int32, reports bool) error 
 	if n := m.standBytesWith(sel); n > core.MaxStandBytes {
 		return core.OverLimit("stands", "the selectors would have %d bytes, and one member may have %d; select scopes by kind or label instead of by id", n, core.MaxStandBytes)
 	}
+	if m.standsWith(sel) > core.MaxStands {
+		return core.OverLimit("stands", "at most %d selectors", core.MaxStands)
+	}
 	for _, s := range m.stands {
 		if core.SameSelector(s.selector, sel) {
 			s.priority, s.reports, s.withdraw, s.drain = priority, reports, false, false
@@ -223,18 +226,27 @@ func (m *Member) stand(sel *logpb.Selector, priority int32, reports bool) error 
 	}
 	next := standing{wish: wish{priority: priority, reports: reports}, selector: sel, size: proto.Size(sel)}
 	for _, s := range m.stands {
-		if s.withdraw && s.done { // reuse its place
+		if s.withdraw && (s.done || !s.told) { // reuse its place
 			*s = next
 			m.wish(s)
 			return nil
 		}
 	}
-	if len(m.stands) >= core.MaxStands {
-		return core.OverLimit("stands", "at most %d selectors", core.MaxStands)
-	}
 	m.wish(&next)
 	m.stands = append(m.stands, &next)
 	return nil
+}
+
+// standsWith returns the number of the member's selectors if it also stood for sel. Unanswered withdrawals do not count. They are
+// limited too, because a stand is sent only while the registry has room for it.
+func (m *Member) standsWith(sel *logpb.Selector) int {
+	n := 1
+	for _, s := range m.stands {
+		if !s.withdraw && !core.SameSelector(s.selector, sel) {
+			n++
+		}
+	}
+	return n
 }
 
 // standBytesWith returns the encoded size of the member's selectors if it also stood for sel.

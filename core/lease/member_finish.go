@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,6 +36,23 @@ func (m *Member) Finish(scope string, fence uint64, failure error) {
 		o.Error = core.RunError(failure.Error())
 	}
 	m.results = append(m.results, &result{RunOutcome: o})
+}
+
+// errUnstarted is the failure of a run that was given back.
+var errUnstarted = errors.New("the work was not started")
+
+// GiveBack is like [Member.Finish] for a run that may have begun, but whose work the application has not started and never will.
+// From protocol 8 on, the run does not count as an attempt.
+func (m *Member) GiveBack(scope string, fence uint64) {
+	m.Finish(scope, fence, errUnstarted)
+	m.results[len(m.results)-1].Unstarted = true
+}
+
+// Reporting reports whether the registry has yet to answer a result for a scope, or for any if scope is empty.
+func (m *Member) Reporting(scope string) bool {
+	matches := func(o *logpb.RunOutcome) bool { return scope == "" || o.Scope == scope }
+	return slices.ContainsFunc(m.results, func(r *result) bool { return matches(r.RunOutcome) }) ||
+		slices.ContainsFunc(m.finishing, func(f *finishing) bool { return slices.ContainsFunc(f.outcomes, matches) })
 }
 
 // bundleResults makes the next request, and reports whether there is one.

@@ -67,6 +67,7 @@ func (m *Member) open() {
 	for _, s := range m.stands {
 		if !s.withdraw && !m.openBare && !m.awaitsLease(s) {
 			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports})
+			s.told = true
 		}
 	}
 	left := room(requestRoom - proto.Size(&logpb.OpenSession{Labels: m.cfg.Labels, Stands: m.openStands}))

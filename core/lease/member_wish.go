@@ -26,6 +26,7 @@ type standing struct {
 	selector *logpb.Selector
 	size     int       // of the encoded selector
 	done     bool      // answered in this session
+	told     bool      // a request has named the selector
 	sent     *sentWish // nil: no request is unanswered
 }
 
@@ -80,15 +81,15 @@ func (m *Member) awaitsLease(s *standing) bool {
 // sendable returns the wishes to send now. Withdrawals come first, because resignations wait for them.
 func (m *Member) sendable() []*standing {
 	var replacing, withdrawals, stands []*standing
-	free, bytes := max(m.freeRequests()-keptForResults, 0), 0
+	free, count, bytes := max(m.freeRequests()-keptForResults, 0), 0, 0
 	for _, s := range m.stands {
 		if !s.withdraw || !s.done {
-			bytes += s.size
+			count, bytes = count+1, bytes+s.size
 		}
 	}
 	for _, s := range m.stands {
 		switch {
-		case !s.unsent(), !s.withdraw && bytes > core.MaxStandBytes: // a withdrawal must make room first
+		case !s.unsent(), !s.withdraw && (bytes > core.MaxStandBytes || count > core.MaxStands): // a withdrawal must make room first
 		case m.awaitsLease(s):
 		case s.sent != nil && s.sent.ordered:
 			replacing = append(replacing, s)
@@ -114,7 +115,7 @@ func (m *Member) sendWishes() {
 		if s.number > m.lastOrdered && !slices.ContainsFunc(m.stands, func(o *standing) bool { return o.sent != nil && o.sent.ordered }) {
 			w.ordered, w.base, m.lastOrdered = true, 0, s.number
 		}
-		s.sent = w
+		s.sent, s.told = w, true
 		m.sendWish(s.selector, w)
 	}
 	for _, s := range m.stands {

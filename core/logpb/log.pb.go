@@ -1681,7 +1681,12 @@ type Stand struct {
 	// Only in the state: the revision at which the session began to wait, if the selector named a job then. Since version 6.
 	Since uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The member reports when it has opened a selected shard; see Resign. Since version 8.
-	Reports       bool `protobuf:"varint,7,opt,name=reports,proto3" json:"reports,omitempty"`
+	Reports bool `protobuf:"varint,7,opt,name=reports,proto3" json:"reports,omitempty"`
+	// The candidacy ends with this command, whether or not it has won. The result has the session and the fence if it has. The
+	// selector must have an id. Not stored in the state. Since version 8.
+	Once bool `protobuf:"varint,20,opt,name=once,proto3" json:"once,omitempty"`
+	// With once, the run to begin under the new leadership. Its session and fence are ignored. Since version 8.
+	Run           *BeginRun `protobuf:"bytes,21,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1763,6 +1768,20 @@ func (x *Stand) GetReports() bool {
 		return x.Reports
 	}
 	return false
+}
+
+func (x *Stand) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
+}
+
+func (x *Stand) GetRun() *BeginRun {
+	if x != nil {
+		return x.Run
+	}
+	return nil
 }
 
 // Withdraw ends every stand of the session with this selector. The session keeps leading its scopes
@@ -2252,11 +2271,13 @@ func (x *EditJob) GetComplete() bool {
 
 // RunOutcome is the result of the run that began under a fence.
 type RunOutcome struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Scope         string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	Fence         uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
-	Succeeded     bool                   `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Scope     string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	Fence     uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	Succeeded bool                   `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Error     string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The work was never started, so the run does not count as an attempt. Since version 8.
+	Unstarted     bool `protobuf:"varint,5,opt,name=unstarted,proto3" json:"unstarted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2317,6 +2338,13 @@ func (x *RunOutcome) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *RunOutcome) GetUnstarted() bool {
+	if x != nil {
+		return x.Unstarted
+	}
+	return false
 }
 
 // CollectScopes removes scopes that have been idle for long. Since version 4. Since version 5 it also removes the
@@ -7747,7 +7775,7 @@ const file_log_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v21.omnirelay.leadership.log.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x02\n" +
 	"\x05Stand\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x1a\n" +
@@ -7755,7 +7783,9 @@ const file_log_proto_rawDesc = "" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x18\n" +
 	"\adeclare\x18\x05 \x01(\bR\adeclare\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\x04R\x05since\x12\x18\n" +
-	"\areports\x18\a \x01(\bR\areports\"\x95\x01\n" +
+	"\areports\x18\a \x01(\bR\areports\x12\x12\n" +
+	"\x04once\x18\x14 \x01(\bR\x04once\x127\n" +
+	"\x03run\x18\x15 \x01(\v2%.omnirelay.leadership.log.v1.BeginRunR\x03run\"\x95\x01\n" +
 	"\bWithdraw\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x16\n" +
@@ -7793,13 +7823,14 @@ const file_log_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12;\n" +
 	"\x06period\x18\x03 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12\x1a\n" +
-	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"l\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"\x8a\x01\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x1c\n" +
 	"\tsucceeded\x18\x03 \x01(\bR\tsucceeded\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"\x0f\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1c\n" +
+	"\tunstarted\x18\x05 \x01(\bR\tunstarted\"\x0f\n" +
 	"\rCollectScopes\"8\n" +
 	"\n" +
 	"Leadership\x12\x14\n" +
@@ -8512,81 +8543,82 @@ var file_log_proto_depIdxs = []int32{
 	0,   // 38: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
 	82,  // 39: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
 	15,  // 40: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	15,  // 41: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	25,  // 42: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
-	23,  // 43: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
-	25,  // 44: omnirelay.leadership.log.v1.Resign.opened:type_name -> omnirelay.leadership.log.v1.Leadership
-	20,  // 45: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 46: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 47: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
-	28,  // 48: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	29,  // 49: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
-	25,  // 50: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	83,  // 51: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,   // 52: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	34,  // 53: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
-	33,  // 54: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	42,  // 55: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,   // 56: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	44,  // 57: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,   // 58: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	45,  // 59: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	45,  // 60: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	84,  // 61: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	58,  // 62: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	60,  // 63: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	85,  // 64: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	86,  // 65: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	87,  // 66: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	88,  // 67: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	67,  // 68: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	53,  // 69: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	89,  // 70: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	90,  // 71: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	91,  // 72: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	55,  // 73: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
-	92,  // 74: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
-	93,  // 75: omnirelay.leadership.log.v1.State.scope_cordons:type_name -> omnirelay.leadership.log.v1.State.ScopeCordonsEntry
-	59,  // 76: omnirelay.leadership.log.v1.State.failed_workers:type_name -> omnirelay.leadership.log.v1.FailedWorker
-	64,  // 77: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
-	57,  // 78: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
-	57,  // 79: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
-	56,  // 80: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
-	20,  // 81: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
-	4,   // 82: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	4,   // 83: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	20,  // 84: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
-	94,  // 85: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16,  // 86: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	33,  // 87: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	66,  // 88: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,   // 89: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	65,  // 90: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	61,  // 91: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
-	63,  // 92: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	28,  // 93: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	5,   // 94: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	95,  // 95: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	95,  // 96: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	96,  // 97: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	97,  // 98: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	95,  // 99: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	52,  // 100: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	69,  // 101: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	71,  // 102: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	98,  // 103: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	76,  // 104: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	78,  // 105: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	76,  // 106: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	42,  // 107: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	45,  // 108: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	38,  // 109: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
-	80,  // 110: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
-	111, // [111:111] is the sub-list for method output_type
-	111, // [111:111] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	19,  // 41: omnirelay.leadership.log.v1.Stand.run:type_name -> omnirelay.leadership.log.v1.BeginRun
+	15,  // 42: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	25,  // 43: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
+	23,  // 44: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
+	25,  // 45: omnirelay.leadership.log.v1.Resign.opened:type_name -> omnirelay.leadership.log.v1.Leadership
+	20,  // 46: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 47: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 48: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
+	28,  // 49: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	29,  // 50: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
+	25,  // 51: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	83,  // 52: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,   // 53: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	34,  // 54: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
+	33,  // 55: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	42,  // 56: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,   // 57: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	44,  // 58: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,   // 59: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	45,  // 60: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	45,  // 61: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	84,  // 62: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	58,  // 63: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	60,  // 64: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	85,  // 65: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	86,  // 66: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	87,  // 67: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	88,  // 68: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	67,  // 69: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	53,  // 70: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	89,  // 71: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	90,  // 72: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	91,  // 73: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	55,  // 74: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
+	92,  // 75: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	93,  // 76: omnirelay.leadership.log.v1.State.scope_cordons:type_name -> omnirelay.leadership.log.v1.State.ScopeCordonsEntry
+	59,  // 77: omnirelay.leadership.log.v1.State.failed_workers:type_name -> omnirelay.leadership.log.v1.FailedWorker
+	64,  // 78: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
+	57,  // 79: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
+	57,  // 80: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
+	56,  // 81: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
+	20,  // 82: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,   // 83: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,   // 84: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20,  // 85: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	94,  // 86: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16,  // 87: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	33,  // 88: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	66,  // 89: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,   // 90: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	65,  // 91: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	61,  // 92: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
+	63,  // 93: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	28,  // 94: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	5,   // 95: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	95,  // 96: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	95,  // 97: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	96,  // 98: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	97,  // 99: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	95,  // 100: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	52,  // 101: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	69,  // 102: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	71,  // 103: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	98,  // 104: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	76,  // 105: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	78,  // 106: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	76,  // 107: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	42,  // 108: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	45,  // 109: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	38,  // 110: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
+	80,  // 111: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
+	112, // [112:112] is the sub-list for method output_type
+	112, // [112:112] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }

@@ -213,7 +213,7 @@ func ValidateOpen(o *logpb.OpenSession) error {
 }
 
 func ValidateStand(s *logpb.Stand) error {
-	return cmp.Or(needSession(s.Session), validateWish(s))
+	return cmp.Or(needSession(s.Session), validateWish(s), validateOnce(s))
 }
 
 func validateWish(s *logpb.Stand) error {

@@ -121,6 +121,9 @@ func (g *Registry) finishRun(s *session, o *logpb.RunOutcome) bool {
 		return last.Result == result
 	}
 	g.endRun(job, result, o.Error)
+	if o.Unstarted {
+		g.returnAttempt(o.Scope)
+	}
 	g.recordLateResult(s, o.Scope)
 	return true
 }

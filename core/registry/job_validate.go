@@ -52,6 +52,9 @@ func validateOutcomes(finished []*logpb.RunOutcome) error {
 		return core.Invalid("finished", "has %d entries, at most %d are allowed", len(finished), core.MaxResigns)
 	}
 	for _, o := range finished {
+		if o.Succeeded && o.Unstarted {
+			return core.Invalid("finished", "the run of scope %q has both succeeded and unstarted; set only one", o.Scope)
+		}
 		if o.Succeeded && o.Error != "" {
 			return core.Invalid("finished", "the run of scope %q has both succeeded and error; set only one", o.Scope)
 		}

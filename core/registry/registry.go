@@ -244,6 +244,9 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 	case *logpb.Command_CloseSession:
 		return g.closeSession(k.CloseSession)
 	case *logpb.Command_Stand:
+		if k.Stand.Once {
+			return g.standOnce(k.Stand, result)
+		}
 		return g.stand(k.Stand)
 	case *logpb.Command_Withdraw:
 		return g.withdraw(k.Withdraw, result)

@@ -134,5 +134,15 @@ const (
 	absentOwnersKept rule = version8
 )
 
+// The rules of protocol 8 for jobs and locks.
+const (
+	// singleTakes lets one command take a scope and begin its run, without leaving a candidacy.
+	singleTakes rule = version8
+	// unstartedRuns returns the attempt of a run whose work was never started.
+	unstartedRuns rule = version8
+	// viewsAfterJumps sends each suspended session a full view, which tells it of the elections that were lost.
+	viewsAfterJumps rule = version8
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

@@ -1,7 +1,10 @@
 package registry
 
 import (
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -54,7 +57,44 @@ func (g *Registry) suspend(s *session, kept uint64) {
 			g.remove(sc)
 		}
 	}
-	if len(fast) > 0 {
+	if len(fast) > 0 || g.follows(viewsAfterJumps) {
 		g.resetView(s)
 	}
+}
+
+// Loss is what a registry lacks of one session's changes, after its store has lost entries.
+type Loss struct {
+	// Resignations are the leaderships that the session had given up, and holds again.
+	Resignations []*logpb.Leadership
+	// Elections is true if it lacks a leadership that it had. Its next view tells its member so.
+	Elections bool
+	// Fatal is true if its member cannot go on with the session: it would not repeat what is missing, or not hear of it.
+	Fatal bool
+}
+
+// LossOf compares a session with the same one in the registry that had the lost entries.
+func (g *Registry) LossOf(id core.SessionID, had *Registry) (loss Loss) {
+	is, was := g.sessions[id], had.sessions[id]
+	sameWish := func(a, b *logpb.Stand) bool {
+		return core.SameSelector(a.Selector, b.Selector) && a.Priority == b.Priority && a.Reports == b.Reports
+	}
+	if is == nil || was == nil || !slices.EqualFunc(is.Stands, was.Stands, sameWish) ||
+		!slices.Equal(core.SortedKeys(is.resting), core.SortedKeys(was.resting)) {
+		return Loss{Fatal: true}
+	}
+	kept := 0
+	for _, name := range core.SortedKeys(is.leads) {
+		switch sc, before := is.leads[name], was.leads[name]; {
+		case before != nil && before.Fence == sc.Fence:
+			kept++
+			loss.Fatal = loss.Fatal || sc.Opening != before.Opening || !proto.Equal(sc.Ask, before.Ask) || running(g.jobs.get(name)) != running(had.jobs.get(name))
+		case g.JumpedOver(sc.Fence):
+			loss.Resignations = append(loss.Resignations, &logpb.Leadership{Scope: name, Fence: sc.Fence})
+		}
+	}
+	if loss.Elections = kept < len(was.leads); loss.Elections {
+		view, _ := g.View(id, 0)
+		loss.Fatal = loss.Fatal || view.More || is.Anew <= g.state.JumpedTo // the jump has not caused a full view
+	}
+	return loss
 }

@@ -31,6 +31,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 		return max(c.GetActivateVersion().Version, version4)
 	case promisesReports(c), len(c.GetResign().GetOpened()) > 0:
 		return version8
+	case c.GetStand().GetOnce(), c.GetStand().GetRun() != nil, returnsAttempt(c):
+		return version8
 	case c.GetWithdraw().GetDrain(), c.GetOpenSession().GetAfterOutage():
 		return version7
 	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0, c.GetCordonScopes() != nil:
@@ -67,6 +69,9 @@ func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
 		w, c = shallowClone(w), shallowClone(c)
 		w.Drain = false
 		c.Kind = &logpb.Command_Withdraw{Withdraw: w}
+	}
+	if returnsAttempt(c) && !g.follows(unstartedRuns) {
+		c = countingAttempts(c)
 	}
 	if b := c.GetBeginRun(); b.GetOverdueAfterNs() != 0 && !g.follows(tracedRuns) {
 		b, c = shallowClone(b), shallowClone(c)

@@ -44,15 +44,10 @@ func (r *Replica) refuseSession(c *logpb.Command, ttl time.Duration) error {
 	if ttl < core.MinDirectTTL || ttl > core.MaxJobTTL {
 		return core.Invalid("ttl", "%v; want %v to %v in direct mode", ttl, core.MinDirectTTL, core.MaxJobTTL)
 	}
-	g, job, sessions := r.env.Registry, core.IsJobLease(ttl), 0
-	for _, s := range g.State().Sessions {
-		if core.IsJobLease(time.Duration(s.TtlNs)) == job {
-			sessions++
-		}
-	}
-	if _, replaces := g.Session(core.SessionID(c.GetOpenSession().Replaces)); sessions >= core.MaxDirectSessions && !replaces && g.Replied(c) == nil {
-		return core.OverLimit("sessions", "%d copies use this registry, which is the limit of direct mode; "+
-			"stop one, use another schema or prefix, or move to a cluster of nodes", sessions)
+	g := r.env.Registry
+	_, replaces := g.Session(core.SessionID(c.GetOpenSession().Replaces))
+	if full := g.DirectLimit(c.GetOpenSession(), ttl); full != nil && !replaces && g.Replied(c) == nil {
+		return full
 	}
 	return nil
 }

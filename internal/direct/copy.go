@@ -22,9 +22,10 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 const (
@@ -64,7 +65,7 @@ type Copy struct {
 	host   *host.Host
 	front  *front
 
-	jobs        *runqueue.Queue
+	jobs        *service.JobDesk
 	jobsChanged chan struct{}
 
 	life    context.Context // its cause is why the replica halted
@@ -87,7 +88,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
 	c := &Copy{logger: o.Logger, clock: m.Clock, jobsChanged: make(chan struct{}, 1)}
-	c.jobs = runqueue.New(m.Clock, c.wakeJobs, func() { c.host.Replan() })
+	c.jobs = &service.JobDesk{Queue: runqueue.New(rand.Uint64()), Clock: cmp.Or[clock.Source](m.Clock, &clock.Clock{}), Wake: c.wakeJobs}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
 	c.store = newWatchedStore(newConnection(o.Open, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) }), o.Logger)
@@ -96,13 +97,14 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 		Core: log.Config{
 			ID: id, Voters: []core.NodeID{id}, Name: "registry", ClusterID: store.DirectCluster, Store: true, DirectTTL: m.TTL,
 			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries, BootID: bootID(m.Clock),
-			Planner: c.jobs,
+			Planner: c.jobs.Queue,
 		},
-		Log: noDisk{}, Store: c.store, Clock: m.Clock, OnRecords: o.OnRecords, OnStoreCall: o.OnStoreCall,
+		Log: noDisk{}, Store: c.store, Clock: c.jobs.Clock, OnTurn: c.jobs.Turned, OnRecords: o.OnRecords, OnStoreCall: o.OnStoreCall,
 	})
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
+	c.jobs.Host = c.host
 	c.Client, err = client.NewWithDial(c.memberOptions(*m))
 	if err != nil {
 		return nil, store.Unfitf("%v", err)

@@ -12,24 +12,23 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/copylink"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // tendEvery is how often a copy with waiting jobs checks what they need.
 const tendEvery = 250 * time.Millisecond
 
+// tendPause lets many short jobs share one such check.
+const tendPause = 5 * time.Millisecond
+
 // tendJobs publishes the tickets of the waiting jobs, and gives the connection up while they can do without it.
 func (c *Copy) tendJobs(ctx context.Context) {
-	write := func(r *store.Renew) bool {
-		ctx, cancel := context.WithTimeout(c.life, tidyWithin) // Close waits for this, and the call may have to connect first
-		defer cancel()
-		r.Identity = c.store.identity()
-		return c.store.trouble() == "" && c.store.conn.Do(ctx, &store.Call{Renew: r, Timeout: tidyWithin}).Status == store.OK
-	}
-	defer c.jobs.Publish(false, write)
-	defer c.jobs.Clear()
+	defer c.publishTickets(false)
+	defer c.jobs.Use(func(runqueue.Moment) { c.jobs.Queue.Clear() })
 	var again <-chan time.Time
 	for {
 		select {
@@ -38,7 +37,8 @@ func (c *Copy) tendJobs(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		demand, poll := c.jobs.Demand(), maxStandbyPoll
+		demand, poll := runqueue.Demand{}, maxStandbyPoll
+		c.jobs.Use(func(at runqueue.Moment) { demand = c.jobs.Queue.Demand(at.Now) })
 		if again = nil; demand.Waiting {
 			again = time.After(tendEvery)
 		}
@@ -47,7 +47,20 @@ func (c *Copy) tendJobs(ctx context.Context) {
 		}
 		// Without a usable store a take would wait for good, while only a new connection can show that the login has expired.
 		c.store.conn.standBy(demand.Waiting && (!demand.Prompt || c.store.trouble() != "") && !c.hasSession(), poll)
-		c.jobs.Publish(c.store.conn.isOpen(), write) // a renewal uses the connection of the latest fetch
+		c.publishTickets(c.store.conn.isOpen()) // a renewal uses the connection of the latest fetch
+		backoff.Sleep(ctx, tendPause)
+	}
+}
+
+func (c *Copy) publishTickets(renew bool) {
+	var r *store.Renew
+	if c.jobs.Use(func(at runqueue.Moment) { r = c.jobs.Queue.Publication(at, renew) }); r == nil || c.store.trouble() != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.life, tidyWithin) // Close waits for this, and the call may have to connect first
+	defer cancel()
+	if r.Identity = c.store.identity(); c.store.conn.Do(ctx, &store.Call{Renew: r, Timeout: tidyWithin}).Status == store.OK {
+		c.jobs.Use(func(runqueue.Moment) { c.jobs.Queue.Published() })
 	}
 }
 
@@ -78,7 +91,7 @@ type source struct {
 }
 
 // Jobs is part of service.JobSource.
-func (s source) Jobs() (*runqueue.Queue, error) {
+func (s source) Jobs() (*service.JobDesk, error) {
 	if err := cmp.Or(context.Cause(s.copy.life), s.copy.store.conn.lockedOut()); err != nil {
 		return nil, core.Invalid("store", "the job cannot go on waiting: %v", err)
 	}

@@ -3,8 +3,10 @@ package direct
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +30,7 @@ type watchedStore struct {
 	own           []core.SessionID // the sessions that this copy has renewed lately
 	renewals      map[core.SessionID]store.Renewal
 	exits         []string
+	hints         []store.Cell
 }
 
 // failures are those of the latest calls of one sort.
@@ -97,7 +100,7 @@ func (s *watchedStore) note(fetch bool, r *store.Reply) {
 		if s.term != 0 && s.term != r.Lead.Term {
 			s.logger.Warn("the store restarted, failed over or lost writes; new elections wait until the leases that it may have lost have ended")
 		}
-		s.server = r.Identity
+		s.server, s.hints = r.Identity, r.Hints
 		s.term, s.renewals, s.exits = r.Lead.Term, r.Renewals, r.Exits
 	}
 }
@@ -114,6 +117,17 @@ func (s *watchedStore) renewal(id core.SessionID) store.Renewal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.renewals[id]
+}
+
+// heartbeat returns the number of a job's heartbeat as of the latest fetch, or 0.
+func (s *watchedStore) heartbeat(id core.SessionID) (number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := fmt.Sprintf("j-%x-beat", uint64(id))
+	if i := slices.IndexFunc(s.hints, func(h store.Cell) bool { return h.Name == name }); i >= 0 {
+		number, _ = strconv.ParseUint(string(s.hints[i].Value), 10, 64) // 0 for a foreign value
+	}
+	return number
 }
 
 // exitKeys returns the keys that witnesses have reported, as of the latest fetch.
@@ -137,7 +151,7 @@ func (s *watchedStore) noteOwn(renewals []store.Renewal) {
 			s.own = append(s.own, r.Session)
 		}
 	}
-	s.own = s.own[max(len(s.own)-2*core.MaxDirectSessions, 0):] // a live one comes back with its next renewal
+	s.own = s.own[max(len(s.own)-core.MaxAllDirectSessions, 0):] // a live one comes back with its next renewal
 }
 
 func (s *watchedStore) ownSessions() []core.SessionID {

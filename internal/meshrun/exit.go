@@ -19,7 +19,7 @@ const (
 	ExitUnavailable = 69 // not elected, and no other leader is known
 	ExitLimited     = 71 // not elected because of a limit of the cluster
 	ExitNotRecorded = 74 // the command succeeded, but the cluster has not confirmed the record
-	ExitBusy        = 75 // another process leads or the scope is cordoned, and --no-wait was given
+	ExitBusy        = 75 // another process leads or a cordon applies, and --no-wait was given
 	ExitSuperseded  = 79
 	ExitNoAttempts  = 80
 	ExitRunTooLong  = 124

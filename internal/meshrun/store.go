@@ -14,6 +14,9 @@ import (
 	"github.com/omnirelay/leadership/internal/direct"
 )
 
+// lastChance is enough for an election, or to say what prevents it, if opening the store has used up the timeout.
+const lastChance = 250 * time.Millisecond
+
 // OpenStore makes this process a copy in direct mode. It waits for an unreachable store as it would for a cluster. The end
 // of ctx counts as SIGTERM.
 func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(context.Context, direct.Options) (*direct.Copy, error)) (*client.Client, error) {
@@ -33,12 +36,13 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 		return nil, Signalled(syscall.SIGTERM)
 	case err != nil:
 		return nil, err
+	case !r.Job.Scope.NoWait: // it watches a dead leader while it waits
 	case r.Timeout > 0:
-		c.Settle(limited)
-		r.waited = min(time.Since(r.began), r.Timeout-r.Timeout/10) // the rest is enough for an election, or to say what prevents it
-	default:
-		c.Settle(ctx) // --no-wait must not take a dead leader for a live one, however long its TTL is
+		c.NewSettlement(limited).Await(limited, r.Job.Scope.ID)
+	default: // --no-wait must not take a dead leader for a live one, however long its TTL is
+		c.NewSettlement(ctx).Await(ctx, r.Job.Scope.ID)
 	}
+	r.waited = min(time.Since(r.began), r.Timeout-min(r.Timeout/10, lastChance))
 	return c.Client, nil
 }
 

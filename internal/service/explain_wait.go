@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/internal/obstacle"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -50,6 +51,10 @@ func explainWait(g *registry.Registry, id string, self core.SessionID) *controlp
 		answer.Obstacle = obstacle.Elected
 	case answer.Obstacle == "":
 		answer.Obstacle = obstacle.Vacant
+	}
+	if own, _ := g.Session(self); !scope.Led || answer.Leader != nil {
+		o := runqueue.ObstacleTo(g, id, registry.Prospect{CordonedBy: own.CordonedBy, ScopeCordoned: g.ScopeCordon(id) != nil, Selected: true})
+		answer.Reason, answer.Stop = obstacleProto(o), o != nil && o.EndsTry
 	}
 	return answer
 }

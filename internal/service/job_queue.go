@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -21,81 +21,98 @@ const newLeaderEvery = time.Second
 type JobSource interface {
 	Source
 	// Jobs returns the copy's queue, or the reason why waiting cannot help.
-	Jobs() (*runqueue.Queue, error)
+	Jobs() (*JobDesk, error)
 	// Taken is called before a caller learns of the session of its run. It returns the copy's ordinary TTL.
 	Taken(core.SessionID) time.Duration
 }
 
+// visit is a request in progress in direct mode.
+type visit struct {
+	*take
+	source JobSource
+	desk   *JobDesk
+	call   *runqueue.Call
+}
+
 // takeFromQueue serves direct mode.
-func (s *Server) takeFromQueue(ctx context.Context, source JobSource, r *runqueue.Request, wait time.Duration) (answer *controlpb.TakeRunResponse, err error) {
-	if ttl := time.Duration(r.Open.GetOpenSession().TtlNs); ttl < core.MinDirectTTL || ttl > core.MaxJobTTL {
+func (s *Server) takeFromQueue(ctx context.Context, source JobSource, t *take) (answer *controlpb.TakeRunResponse, err error) {
+	switch ttl := time.Duration(t.Open.GetOpenSession().TtlNs); {
+	case t.Begin == nil && core.IsJobLease(ttl):
+		return nil, core.Invalid("ttl", "%v; want %v to %v in direct mode, where only jobs can have more", ttl, core.MinDirectTTL, core.MaxDirectTTL)
+	case ttl < core.MinDirectTTL || ttl > core.MaxJobTTL:
 		return nil, core.Invalid("ttl", "%v; want %v to %v for a job in direct mode", ttl, core.MinDirectTTL, core.MaxJobTTL)
 	}
-	queue, err := source.Jobs()
+	desk, err := source.Jobs()
 	if err != nil {
 		return nil, err
 	}
-	visit, err := queue.Enter(r, wait == 0)
+	wait := t.asked.GetWait().AsDuration()
+	call, decided, err := desk.enter(&t.Request, wait == 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
 		next := runqueue.Step(answer.GetNext())
-		visit.Leave(wait > 0 && ctx.Err() != nil || err == nil && next != runqueue.Watch && next != runqueue.Take)
+		desk.leave(call, wait > 0 && ctx.Err() != nil || err == nil && next != runqueue.Watch && next != runqueue.Take)
 	}()
+	v := visit{t, source, desk, call}
 	if wait == 0 {
-		if answer, err = s.take(ctx, source, r, visit); answer != nil || err != nil {
+		if answer, err = s.awaitOutcome(ctx, v, decided); answer != nil || err != nil {
 			return answer, err
 		}
 	}
-	return s.watch(ctx, r, visit, wait)
+	return s.watch(ctx, v, wait)
 }
 
-// take returns nil if no run has begun.
-func (s *Server) take(ctx context.Context, source JobSource, r *runqueue.Request, visit *runqueue.Visit) (*controlpb.TakeRunResponse, error) {
+// awaitOutcome returns nil if the call's outlook is the answer.
+func (s *Server) awaitOutcome(ctx context.Context, v visit, decided <-chan struct{}) (answer *controlpb.TakeRunResponse, err error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	select {
-	case <-visit.Decided:
+	case <-decided:
 	case <-ctx.Done():
 		return nil, outcome(ctx, ctx.Err())
 	}
 	var taken runqueue.Outcome
-	var session registry.SessionStatus
-	var answer *controlpb.TakeRunResponse
-	err := s.read(func(g *registry.Registry, _ replica.Status) {
-		taken, answer = runqueue.OutcomeOf(r, g), answerOf(g, r, runqueue.Outlook{Next: runqueue.Run, Verdict: core.KeyDue})
-		session, _ = g.Session(taken.Token.Session)
+	err = s.read(func(g *registry.Registry, _ replica.Status) {
+		switch v.desk.inView(func(runqueue.Moment) { taken = v.call.Outcome(g) }); {
+		case taken.Token.Fence != 0 && (v.Begin == nil || taken.Attempts > 0):
+			answer = s.runAnswer(g, v.take, taken.Attempts)
+		case taken.Stranded != 0 && v.asked.GetShareSession():
+			answer = v.strandedAnswer(g, taken.Stranded)
+		case v.Begin == nil && taken.Refusal == nil && (taken.Appended || !v.NoWait): // a campaign needs no current copy
+			if o, _ := v.desk.outlook(v.call, g); o.Next == runqueue.Campaign || taken.Appended {
+				o.Next = runqueue.Campaign
+				answer = v.answer(g, o)
+			}
+		}
 	})
-	t := taken.Token
-	if t.Fence != 0 && taken.Attempts == 0 {
+	switch t := taken.Token; {
+	case answer.GetSession() != nil:
+		pace := min(answer.Session.Ttl.AsDuration(), v.source.Taken(t.Session))
+		answer.Session.KeepaliveInterval = durationpb.New(core.KeepaliveInterval(pace))
+	case t.Fence != 0:
 		_, err = s.Resign(ctx, &controlpb.ResignRequest{Session: uint64(t.Session), GivenUp: []*controlpb.Claim{{Scope: t.Scope, FenceToken: t.Fence}}})
 	}
-	if t.Fence == 0 || taken.Attempts == 0 {
-		if err = cmp.Or(taken.Refusal, err); err == nil { // only an append proves that the copy was current
-			err = s.barrier(ctx)
-		}
-		return nil, err
+	if answer != nil {
+		return answer, nil
 	}
-	pace := min(session.TTL, source.Taken(t.Session))
-	answer.FenceToken, answer.Attempts = t.Fence, taken.Attempts
-	answer.Session = &controlpb.OpenSessionResponse{
-		Session: uint64(t.Session), MemberId: t.LeaderID, Revision: answer.Revision, Ttl: durationpb.New(session.TTL),
-		Lease: durationpb.New(s.o.Epsilon.Shrink(session.TTL)), KeepaliveInterval: durationpb.New(core.KeepaliveInterval(pace)),
+	if err = cmp.Or(taken.Refusal, err); err == nil { // only an append proves that the copy was current
+		err = s.barrier(ctx)
 	}
-	return answer, nil
+	return nil, err
 }
 
 // watch returns when the caller has something else to do or to wait for, or its time to wait is over. It makes no call on the store.
-func (s *Server) watch(ctx context.Context, r *runqueue.Request, visit *runqueue.Visit, wait time.Duration) (answer *controlpb.TakeRunResponse, err error) {
+func (s *Server) watch(ctx context.Context, v visit, wait time.Duration) (answer *controlpb.TakeRunResponse, err error) {
 	waiting, stop := context.WithTimeout(s.members, min(wait, s.o.Window))
 	defer stop()
 	for first, began := (*runqueue.Obstacle)(nil), time.Now(); ; {
 		var o runqueue.Outlook
 		var changed <-chan struct{}
 		err = s.read(func(g *registry.Registry, _ replica.Status) {
-			o, changed = visit.Outlook(g)
-			answer = answerOf(g, r, o)
+			o, changed = v.desk.outlook(v.call, g)
+			answer = v.answer(g, o)
 		})
 		if first = cmp.Or(first, o.Obstacle); err != nil || o.Next != runqueue.Watch || waiting.Err() != nil ||
 			*o.Obstacle != *first && (o.Obstacle.Kind != first.Kind || time.Since(began) >= newLeaderEvery) {
@@ -107,12 +124,5 @@ func (s *Server) watch(ctx context.Context, r *runqueue.Request, visit *runqueue
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-	}
-}
-
-func answerOf(g *registry.Registry, r *runqueue.Request, o runqueue.Outlook) *controlpb.TakeRunResponse {
-	return &controlpb.TakeRunResponse{
-		Revision: g.Revision(), Next: string(o.Next), Verdict: o.Verdict, Obstacle: obstacleProto(o.Obstacle),
-		Traced: g.TracesRuns(), ForgottenKeys: g.JobHistory(r.Begin.GetBeginRun().Scope).Forgotten(),
 	}
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -44,6 +45,7 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 	cause := "the registrar is unreachable, this node is behind,"
 	if s.o.Cluster == core.DirectCluster {
 		cause = "the store is unreachable or slow,"
+		k.ViewPosition = math.MaxInt64 // the member gets its view with the acknowledgement, so the copy need not wait for that
 	}
 	// Half the TTL: whoever waited in vain has time for another try. And less than the
 	// window, so that this is the reason that is told.

@@ -108,7 +108,7 @@ func TestACallerThatMustNotWaitFailsAtTheLimitOnSessions(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.near(client.Options{})
 		for range core.MaxDirectSessions {
-			open := &controlpb.OpenSessionRequest{MemberId: "app", Ttl: durationpb.New(time.Minute)}
+			open := &controlpb.OpenSessionRequest{MemberId: "app", Ttl: durationpb.New(time.Minute), Stands: []*controlpb.Wish{{Selector: &controlpb.Selector{Id: "work"}}}}
 			if _, err := controlpb.NewLeadershipMemberServiceClient(p.Client).OpenSession(f.Context(), open); err != nil {
 				f.Fatal(err)
 			}

@@ -232,8 +232,8 @@ func TestLaterStartsOnAHostCountFromTheFirst(t *testing.T) {
 		ttl, lease time.Duration
 		restart    bool
 	}{
-		"crash":                 {ttl: 8 * time.Second, lease: 8 * time.Second},
-		"crash and restart":     {ttl: 8 * time.Second, lease: 8 * time.Second, restart: true},
+		"crash":                 {ttl: 12 * time.Second, lease: 12 * time.Second},
+		"crash and restart":     {ttl: 12 * time.Second, lease: 12 * time.Second, restart: true},
 		"long lease":            {lease: core.DirectJobTTL},
 		"long lease, restarted": {lease: core.DirectJobTTL, restart: true},
 	} {

@@ -156,3 +156,25 @@ func TestOnlyTwoWrongClocksEndALiveLeaseAndOnlyOutOfReach(t *testing.T) {
 		})
 	}
 }
+
+func TestAnOperatorSeesEveryRunThatWouldEndAndWhetherItRenews(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p, _ := f.holdKey("a")
+		elected := make(chan leadership, 1)
+		f.tasks.Go(func() { _, _ = p.Once(f.Context(), client.Scope{ID: "other"}, "b", hold(elected)) })
+		within(f, time.Second, elected)
+		o := client.Options{Clock: virtualClock{}, Logger: slog.New(slog.DiscardHandler), Witness: client.NoWitness}
+		tool, err := direct.Start(f.Context(), direct.Options{Store: "memory", Open: f.Link(time.Millisecond).Open, Member: o})
+		if err != nil {
+			f.Fatal(err)
+		}
+		defer tool.Client.Close()
+		for _, alive := range []bool{true, false} {
+			run, err := tool.RunOf("job")
+			if fmt.Sprint(run.Stopped) != `[job (key "a") other (key "b")]` || tool.Renews(f.Context(), run, 2*time.Second) != alive {
+				f.Errorf("alive %v: got %+v, %v", alive, run, err)
+			}
+			p.crash()
+		}
+	})
+}

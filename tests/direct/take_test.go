@@ -17,10 +17,10 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/runqueue"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

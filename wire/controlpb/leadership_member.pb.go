@@ -1258,7 +1258,10 @@ type RunOutcome struct {
 	// True if the work is done, so that its key must not run again.
 	Succeeded bool `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// Describes a failure for operators: at most 128 bytes of text without control characters.
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// True if the caller has not started the work, and never will under this fencing token. From protocol 8 on, the run then does
+	// not count as an attempt. Over HTTP, nodes before 0.7 refuse this field.
+	Unstarted     bool `protobuf:"varint,5,opt,name=unstarted,proto3" json:"unstarted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1319,6 +1322,13 @@ func (x *RunOutcome) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *RunOutcome) GetUnstarted() bool {
+	if x != nil {
+		return x.Unstarted
+	}
+	return false
 }
 
 type ResignResponse struct {
@@ -2501,14 +2511,15 @@ const file_leadership_member_proto_rawDesc = "" +
 	"fenceToken\x12A\n" +
 	"\bfinished\x18\n" +
 	" \x03(\v2%.omnirelay.mesh.control.v1.RunOutcomeR\bfinished\x128\n" +
-	"\x06opened\x18\v \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06opened\"w\n" +
+	"\x06opened\x18\v \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06opened\"\x95\x01\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
 	"\vfence_token\x18\x02 \x01(\x04R\n" +
 	"fenceToken\x12\x1c\n" +
 	"\tsucceeded\x18\x03 \x01(\bR\tsucceeded\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\",\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1c\n" +
+	"\tunstarted\x18\x05 \x01(\bR\tunstarted\",\n" +
 	"\x0eResignResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"c\n" +
 	"\x10SignTokenRequest\x12\x18\n" +

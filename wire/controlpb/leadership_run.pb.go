@@ -59,15 +59,21 @@ type TakeRunRequest struct {
 	Open *OpenSessionRequest `protobuf:"bytes,13,opt,name=open,proto3" json:"open,omitempty"`
 	// True if the user chose open.ttl. Otherwise a run in direct mode may get a longer lease.
 	FixedTtl bool `protobuf:"varint,14,opt,name=fixed_ttl,json=fixedTtl,proto3" json:"fixed_ttl,omitempty"`
-	// Up to 256 sessions that the caller is renewing. In direct mode, the run uses one of them if it has the right TTL.
+	// Up to 256 sessions that the caller is renewing. In direct mode or with share_session, the run uses one of them if it has the
+	// right TTL. A retry should leave out those whose leases have ended.
 	Sessions []uint64 `protobuf:"varint,15,rep,packed,name=sessions,proto3" json:"sessions,omitempty"`
 	// How long the whole call may wait for its run. Absent means no limit.
 	Timeout *durationpb.Duration `protobuf:"bytes,16,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// True if the caller gives up when another process leads the scope, or the scope is cordoned.
+	// True if the caller gives up when another process leads the scope, or the scope or the caller is cordoned.
 	NoWait bool `protobuf:"varint,17,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 	// If positive, the request only watches, and may be abandoned at any time. The node may hold it while next would be
 	// watch, for this long or its maxElectionWindow, whichever is less.
-	Wait          *durationpb.Duration `protobuf:"bytes,18,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait *durationpb.Duration `protobuf:"bytes,18,opt,name=wait,proto3" json:"wait,omitempty"`
+	// True if a run on a cluster may use one of sessions too. The session of a response then never campaigns, and may come with
+	// any value of next. Over HTTP, nodes before 0.7 refuse this field and the next.
+	ShareSession bool `protobuf:"varint,19,opt,name=share_session,json=shareSession,proto3" json:"share_session,omitempty"`
+	// True to take the scope without a key, and to record nothing. It needs share_session. A lock waits as a candidate.
+	Lock          bool `protobuf:"varint,20,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +234,20 @@ func (x *TakeRunRequest) GetWait() *durationpb.Duration {
 	return nil
 }
 
+func (x *TakeRunRequest) GetShareSession() bool {
+	if x != nil {
+		return x.ShareSession
+	}
+	return false
+}
+
+func (x *TakeRunRequest) GetLock() bool {
+	if x != nil {
+		return x.Lock
+	}
+	return false
+}
+
 type TakeRunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the verdict was read.
@@ -241,7 +261,7 @@ type TakeRunResponse struct {
 	// The session of the run. With campaign, it is a new session that campaigns already, or absent. The caller must renew it,
 	// and close it in the end.
 	Session *OpenSessionResponse `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
-	// The fencing token of the run.
+	// The fencing token of the run. With take, this request has begun a run that cannot start; report it as unstarted first.
 	FenceToken uint64 `protobuf:"varint,5,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	// See BeginRunResponse.attempts.
 	Attempts uint32 `protobuf:"varint,6,opt,name=attempts,proto3" json:"attempts,omitempty"`
@@ -250,7 +270,9 @@ type TakeRunResponse struct {
 	// See Job.forgotten_keys.
 	ForgottenKeys uint64 `protobuf:"varint,8,opt,name=forgotten_keys,json=forgottenKeys,proto3" json:"forgotten_keys,omitempty"`
 	// What keeps a key that is due from running here, if that is known.
-	Obstacle      *RunObstacle `protobuf:"bytes,9,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	Obstacle *RunObstacle `protobuf:"bytes,9,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// With run and share_session, the leadership as a view of this revision shows it.
+	Grant         *Grant `protobuf:"bytes,10,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +370,13 @@ func (x *TakeRunResponse) GetObstacle() *RunObstacle {
 	return nil
 }
 
+func (x *TakeRunResponse) GetGrant() *Grant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
 // RunObstacle is what the caller of a job waits for.
 type RunObstacle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -427,7 +456,7 @@ var File_leadership_run_proto protoreflect.FileDescriptor
 
 const file_leadership_run_proto_rawDesc = "" +
 	"\n" +
-	"\x14leadership_run.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17leadership_member.proto\"\xcc\x05\n" +
+	"\x14leadership_run.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17leadership_member.proto\"\x85\x06\n" +
 	"\x0eTakeRunRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -449,7 +478,9 @@ const file_leadership_run_proto_rawDesc = "" +
 	"\bsessions\x18\x0f \x03(\x04R\bsessions\x123\n" +
 	"\atimeout\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x17\n" +
 	"\ano_wait\x18\x11 \x01(\bR\x06noWait\x12-\n" +
-	"\x04wait\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xe5\x02\n" +
+	"\x04wait\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12#\n" +
+	"\rshare_session\x18\x13 \x01(\bR\fshareSession\x12\x12\n" +
+	"\x04lock\x18\x14 \x01(\bR\x04lock\"\x9d\x03\n" +
 	"\x0fTakeRunResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x18\n" +
@@ -460,7 +491,9 @@ const file_leadership_run_proto_rawDesc = "" +
 	"\battempts\x18\x06 \x01(\rR\battempts\x12\x16\n" +
 	"\x06traced\x18\a \x01(\bR\x06traced\x12%\n" +
 	"\x0eforgotten_keys\x18\b \x01(\x04R\rforgottenKeys\x12B\n" +
-	"\bobstacle\x18\t \x01(\v2&.omnirelay.mesh.control.v1.RunObstacleR\bobstacle\"\x88\x01\n" +
+	"\bobstacle\x18\t \x01(\v2&.omnirelay.mesh.control.v1.RunObstacleR\bobstacle\x126\n" +
+	"\x05grant\x18\n" +
+	" \x01(\v2 .omnirelay.mesh.control.v1.GrantR\x05grant\"\x88\x01\n" +
 	"\vRunObstacle\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1b\n" +
@@ -490,7 +523,8 @@ var file_leadership_run_proto_goTypes = []any{
 	(*Wish)(nil),                  // 4: omnirelay.mesh.control.v1.Wish
 	(*OpenSessionRequest)(nil),    // 5: omnirelay.mesh.control.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),   // 6: omnirelay.mesh.control.v1.OpenSessionResponse
-	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
+	(*Grant)(nil),                 // 7: omnirelay.mesh.control.v1.Grant
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_leadership_run_proto_depIdxs = []int32{
 	3,  // 0: omnirelay.mesh.control.v1.TakeRunRequest.period:type_name -> google.protobuf.Duration
@@ -502,14 +536,15 @@ var file_leadership_run_proto_depIdxs = []int32{
 	3,  // 6: omnirelay.mesh.control.v1.TakeRunRequest.wait:type_name -> google.protobuf.Duration
 	6,  // 7: omnirelay.mesh.control.v1.TakeRunResponse.session:type_name -> omnirelay.mesh.control.v1.OpenSessionResponse
 	2,  // 8: omnirelay.mesh.control.v1.TakeRunResponse.obstacle:type_name -> omnirelay.mesh.control.v1.RunObstacle
-	7,  // 9: omnirelay.mesh.control.v1.RunObstacle.since:type_name -> google.protobuf.Timestamp
-	0,  // 10: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:input_type -> omnirelay.mesh.control.v1.TakeRunRequest
-	1,  // 11: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:output_type -> omnirelay.mesh.control.v1.TakeRunResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 9: omnirelay.mesh.control.v1.TakeRunResponse.grant:type_name -> omnirelay.mesh.control.v1.Grant
+	8,  // 10: omnirelay.mesh.control.v1.RunObstacle.since:type_name -> google.protobuf.Timestamp
+	0,  // 11: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:input_type -> omnirelay.mesh.control.v1.TakeRunRequest
+	1,  // 12: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:output_type -> omnirelay.mesh.control.v1.TakeRunResponse
+	12, // [12:13] is the sub-list for method output_type
+	11, // [11:12] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_leadership_run_proto_init() }

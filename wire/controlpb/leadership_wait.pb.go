@@ -96,7 +96,11 @@ type ExplainWaitResponse struct {
 	// The leader, if it is another session. It is set whatever the obstacle is.
 	Leader *OtherLeader `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Describes for people a cordon of the scope or the session, if there is one. It is set whatever the obstacle is.
-	Cordon        string `protobuf:"bytes,3,opt,name=cordon,proto3" json:"cordon,omitempty"`
+	Cordon string `protobuf:"bytes,3,opt,name=cordon,proto3" json:"cordon,omitempty"`
+	// The obstacle as TakeRun reports it. It is absent if the session leads, or only an election is missing.
+	Reason *RunObstacle `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// True if a caller that must not wait gives up.
+	Stop          bool `protobuf:"varint,5,opt,name=stop,proto3" json:"stop,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -150,6 +154,20 @@ func (x *ExplainWaitResponse) GetCordon() string {
 		return x.Cordon
 	}
 	return ""
+}
+
+func (x *ExplainWaitResponse) GetReason() *RunObstacle {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *ExplainWaitResponse) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
 }
 
 // OtherLeader is the leader that a session waits for.
@@ -247,15 +265,17 @@ var File_leadership_wait_proto protoreflect.FileDescriptor
 
 const file_leadership_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x15leadership_wait.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"h\n" +
+	"\x15leadership_wait.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_run.proto\"h\n" +
 	"\x12ExplainWaitRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\"\n" +
-	"\flinearizable\x18\x03 \x01(\bR\flinearizable\"\x89\x01\n" +
+	"\flinearizable\x18\x03 \x01(\bR\flinearizable\"\xdd\x01\n" +
 	"\x13ExplainWaitResponse\x12\x1a\n" +
 	"\bobstacle\x18\x01 \x01(\tR\bobstacle\x12>\n" +
 	"\x06leader\x18\x02 \x01(\v2&.omnirelay.mesh.control.v1.OtherLeaderR\x06leader\x12\x16\n" +
-	"\x06cordon\x18\x03 \x01(\tR\x06cordon\"\xc4\x01\n" +
+	"\x06cordon\x18\x03 \x01(\tR\x06cordon\x12>\n" +
+	"\x06reason\x18\x04 \x01(\v2&.omnirelay.mesh.control.v1.RunObstacleR\x06reason\x12\x12\n" +
+	"\x04stop\x18\x05 \x01(\bR\x04stop\"\xc4\x01\n" +
 	"\vOtherLeader\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1f\n" +
@@ -284,18 +304,20 @@ var file_leadership_wait_proto_goTypes = []any{
 	(*ExplainWaitRequest)(nil),    // 0: omnirelay.mesh.control.v1.ExplainWaitRequest
 	(*ExplainWaitResponse)(nil),   // 1: omnirelay.mesh.control.v1.ExplainWaitResponse
 	(*OtherLeader)(nil),           // 2: omnirelay.mesh.control.v1.OtherLeader
-	(*timestamppb.Timestamp)(nil), // 3: google.protobuf.Timestamp
+	(*RunObstacle)(nil),           // 3: omnirelay.mesh.control.v1.RunObstacle
+	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
 }
 var file_leadership_wait_proto_depIdxs = []int32{
 	2, // 0: omnirelay.mesh.control.v1.ExplainWaitResponse.leader:type_name -> omnirelay.mesh.control.v1.OtherLeader
-	3, // 1: omnirelay.mesh.control.v1.OtherLeader.issued_at:type_name -> google.protobuf.Timestamp
-	0, // 2: omnirelay.mesh.control.v1.LeadershipWaitService.ExplainWait:input_type -> omnirelay.mesh.control.v1.ExplainWaitRequest
-	1, // 3: omnirelay.mesh.control.v1.LeadershipWaitService.ExplainWait:output_type -> omnirelay.mesh.control.v1.ExplainWaitResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: omnirelay.mesh.control.v1.ExplainWaitResponse.reason:type_name -> omnirelay.mesh.control.v1.RunObstacle
+	4, // 2: omnirelay.mesh.control.v1.OtherLeader.issued_at:type_name -> google.protobuf.Timestamp
+	0, // 3: omnirelay.mesh.control.v1.LeadershipWaitService.ExplainWait:input_type -> omnirelay.mesh.control.v1.ExplainWaitRequest
+	1, // 4: omnirelay.mesh.control.v1.LeadershipWaitService.ExplainWait:output_type -> omnirelay.mesh.control.v1.ExplainWaitResponse
+	4, // [4:5] is the sub-list for method output_type
+	3, // [3:4] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_leadership_wait_proto_init() }
@@ -303,6 +325,7 @@ func file_leadership_wait_proto_init() {
 	if File_leadership_wait_proto != nil {
 		return
 	}
+	file_leadership_run_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -104,5 +104,6 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	case identityOf(got.Header) != c.Server:
 		return 0, errors.New("the write was accepted by a different server than the expected one")
 	}
+	s.revokeReplaced(c, leases)
 	return uint64(got.Header.Revision), nil //nolint:gosec // not negative
 }

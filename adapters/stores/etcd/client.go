@@ -67,6 +67,7 @@ type server struct {
 
 	mu          sync.Mutex
 	connections map[string]*connection // by endpoint; nil: closed
+	countdowns  map[string]countdown   // by cell
 }
 
 func newServer(o Options) *server {
@@ -75,6 +76,7 @@ func newServer(o Options) *server {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
 	s := &server{options: o, name: strconv.FormatUint(rand.Uint64(), 16), connections: map[string]*connection{}}
+	s.countdowns = map[string]countdown{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.member.Store(rand.Uint32()) // the replicas spread over them
 	return s

@@ -3,10 +3,7 @@ package etcd
 import (
 	"cmp"
 	"context"
-	"maps"
-	"math"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -53,30 +50,6 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 		o.Endpoints = append(o.Endpoints, strings.Replace(u.Scheme, "etcd", "http", 1)+"://"+address)
 	}
 	return Open(ctx, o)
-}
-
-// grant returns an etcd lease for each duration of the countdowns. If it fails, the cell is written without one and stays
-// until an observer stamps the session. It therefore leaves most of the call's time to the write.
-func (s *server) grant(ctx context.Context, countdowns map[string]time.Duration) map[time.Duration]clientv3.LeaseID {
-	if len(countdowns) == 0 {
-		return nil
-	}
-	end, _ := ctx.Deadline()
-	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(s.withToken(ctx)), time.Until(end)/3)
-	defer cancel()
-	endpoints := s.options.Endpoints
-	c, err := s.connection(endpoints[s.member.Load()%uint32(len(endpoints))])
-	if err != nil {
-		return nil
-	}
-	leases := map[time.Duration]clientv3.LeaseID{}
-	for _, d := range slices.Compact(slices.Sorted(maps.Values(countdowns))) {
-		granted, err := pb.NewLeaseClient(c.ClientConn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(math.Ceil(d.Seconds()))})
-		if err == nil {
-			leases[d] = clientv3.LeaseID(granted.ID)
-		}
-	}
-	return leases
 }
 
 // MonotonicOnly tells [stores.Open] what the URL says about clocks.

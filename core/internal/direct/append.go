@@ -80,8 +80,11 @@ func (l *Log) wantsAppend() bool {
 // appendCall returns the next entry. The store accepts it only right after the entry from which it was decided.
 func (l *Log) appendCall() *store.Append {
 	commands, term := l.batch(), l.term
-	if l.recovery != nil {
+	jumps := l.recovery != nil && l.recovery.repair == nil
+	if jumps {
 		commands, term = l.jump()
+	} else if l.recovery != nil {
+		commands, term = []*logpb.Command{l.recovery.repair}, l.latest.Lead.Term
 	}
 	cfg, had := &l.env.Config, l.latest.Lead
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(&logpb.Entry{Proposer: uint64(cfg.ID), WallNs: l.env.Wall, Commands: commands})
@@ -96,7 +99,7 @@ func (l *Log) appendCall() *store.Append {
 	}
 	l.sent = e
 	return &store.Append{
-		Guard: store.PositionOf(had), Entries: []*store.Entry{e}, Adopt: l.recovery != nil, Publish: records,
+		Guard: store.PositionOf(had), Entries: []*store.Entry{e}, Adopt: jumps, Publish: records,
 		Lead: &store.Lead{
 			Schema: store.Schema, ClusterId: cfg.ClusterID, Term: term, Holder: uint64(cfg.ID), Last: e.Index, Chain: e.Chain,
 			AppendId: e.Chain[:16], Identity: l.latest.Identity, Generation: had.GetGeneration(),

@@ -44,7 +44,7 @@ func (l *Log) due(kind callKind) core.Time {
 	case kind == callRenew && usable:
 		at = l.nextRenewCall()
 	case kind == callTidy && usable && !l.turns.unsent:
-		at = l.tidyAt
+		at = min(l.tidyAt, l.tallyAt)
 	case kind == callAppend && l.wantsAppend(),
 		kind == callTidy && usable,
 		kind == callCheckpoint && usable && l.wantsCheckpoint():

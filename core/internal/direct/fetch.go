@@ -69,9 +69,8 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 		return nil
 	}
 	l.latest = &store.Reply{Identity: r.Identity, Lead: r.Lead, Head: r.Head, Published: r.Published, Renewals: r.Renewals, Exits: r.Exits, Hints: r.Hints, Clock: r.Clock}
-	if l.recovery != nil && l.recovery.complete(r) {
-		l.keeper.compareWith(l.recovery)
-		l.restored, l.recovery = l.recovery.registry, nil
+	if l.recovery != nil {
+		l.finishRecovery(r)
 	}
 	if l.sent != nil && bytes.Equal(end.chain, l.sent.Chain) { // it shows the result of the append, although it may have begun earlier
 		l.appendFrom = min(l.appendFrom, l.fetchedAt)

@@ -28,12 +28,23 @@ type ownSession struct {
 	conn core.ConnID
 	// The latest keepalive that has reached each stage.
 	received, writing, written, checking, acked keepalive
+	// lapsedAt is when an acknowledgement may have come too late. Only a later keepalive shows that the member has kept the session.
+	lapsedAt core.Time
 	// See resume.go.
 	changedAt uint64 // the latest revision that may have changed the session
 	fate      fate
+	mustSee   uint64 // the view position below which keepalives do not count
 	// See stamp.go.
 	jobTTL      time.Duration // 0: it needs no stamps
 	heartbeatAt core.Time     // when the latest heartbeat was sent
+}
+
+// ackedAge returns how much of the lease has passed. It is 0 before the first acknowledgement.
+func (o *ownSession) ackedAge(now core.Time) time.Duration {
+	if o.acked.number == 0 {
+		return 0
+	}
+	return now.Sub(o.acked.at)
 }
 
 // keepalive is the number of a keepalive, and when this copy received it.
@@ -48,6 +59,7 @@ type watchedSession struct {
 	heardAt core.Time // when this copy first saw that number, so the keepalive was sent earlier
 	noted   bool      // the session was marked unresponsive at the previous fetch
 	renewed bool      // this copy has seen the number or the heartbeat change
+	stale   bool      // by the wall clocks its lease is over, and this copy has not seen it renewed
 	job     bool      // it has the long lease of a job
 	// See overdue.go.
 	heartbeat  string
@@ -74,7 +86,7 @@ func (l *Log) Renew(conn core.ConnID, k *core.Keepalive) {
 		l.keeper.noteSuccessor(conn, k.Session)
 	}
 	l.noteJob(&s)
-	if k.Number > o.received.number {
+	if k.Number > o.received.number && k.ViewPosition >= o.mustSee {
 		o.conn, o.received = conn, keepalive{k.Number, l.env.Now}
 	}
 }
@@ -154,6 +166,7 @@ func (k *keeper) observe(
 			w.quietSince = core.Never
 		}
 		watched[s.ID], w.noted, w.heardAt = w, s.Noted, min(w.heardAt, sightedAt(s.ID))
+		w.stale = !w.renewed && k.own[s.ID] == nil && k.silentFor(s.ID, renewals) > s.TTL
 		held := k.acknowledge(&s, number)
 		kind, at := k.nextDecision(&s, w)
 		cancels := s.Noted && (revived || held)
@@ -188,6 +201,9 @@ func (k *keeper) acknowledge(s *registry.SessionStatus, stored uint64) (held boo
 	case s.Noted:
 		return true
 	}
+	if o.ackedAge(k.env.Now) > s.TTL*3/4 {
+		o.lapsedAt = k.env.Now
+	}
 	o.acked = o.checking
 	k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked.number}, Home: k.env.Config.ID, Conn: o.conn})
 	return false
@@ -203,8 +219,8 @@ func (k *keeper) nextDecision(s *registry.SessionStatus, w *watchedSession) (log
 }
 
 // ownsOldest reports whether no responsive session is older than this copy's. Jobs do not count, because it takes
-// too long to notice that one has died.
+// too long to notice that one has died. Nor do stale sessions, which short-lived copies may never get to expire.
 func (k *keeper) ownsOldest() bool {
-	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted && !w.job })
+	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted && !w.job && !w.stale })
 	return len(responsive) == 0 || k.own[responsive[0]] != nil
 }

@@ -38,11 +38,15 @@ type Log struct {
 	unjudged bool // the keeper has not seen the latest fetch
 	grown    bool // an append has added to staged
 
-	applied, term uint64
-	termSeenAt    core.Time
-	steward       bool
-	keeper        keeper
-	sighted       map[core.SessionID]bool // in this term, by this copy; see sighting.go
+	applied, term      uint64
+	termSeenAt         core.Time
+	steward            bool
+	keeper             keeper
+	sighted            map[core.SessionID]bool // in this term, by this copy; see sighting.go
+	tallyAt, talliedAt core.Time               // see tally.go
+	// What this copy found when it started.
+	firstTerm    uint64
+	firstSession core.SessionID // the next id
 	// A read is answered by a fetch that begins after it was requested.
 	readsWanted, readsAsked []uint64
 
@@ -72,6 +76,7 @@ func New(env *log.Env) *Log {
 		env: env, recovery: &recovery{registry: registry.New(env.Config.MaxVersion)}, keeper: newKeeper(env), queued: map[string]bool{},
 		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, publishAt: core.Never, authorTidiesUntil: env.Now,
 		turns: turns{others: map[core.NodeID]granted{}, heldUntil: core.MinTime}, openings: map[string]*opening{},
+		tallyAt: core.Never, talliedAt: env.Now,
 	}
 	for kind := range l.slots {
 		l.slots[kind].notBefore = env.Now
@@ -155,14 +160,17 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 		return nil, nil
 	}
 	l.unjudged, l.readsAsked = false, nil
+	if l.firstTerm == 0 {
+		l.firstTerm, l.firstSession = l.latest.Lead.Term, l.env.Registry.NextSession()
+	}
 	if term := l.latest.Lead.Term; term != l.term {
 		l.term, l.termSeenAt, l.sighted = term, l.env.Now, map[core.SessionID]bool{}
 		clear(l.keeper.watched) // the store may have lost later renewals than those that this copy has seen
 	}
-	l.termSeenAt = min(l.termSeenAt, l.sightedAt(theJump))
-	decisions, next := l.keeper.observe(l.fetchedAt, l.termSeenAt, l.latest.Renewals, l.sightedAt, l.endsByClocks)
+	l.termSeenAt = min(l.termSeenAt, l.watchedSince(theJump))
+	decisions, next := l.keeper.observe(l.fetchedAt, l.termSeenAt, l.latest.Renewals, l.watchedSince, l.endsByClocks)
 	l.consultPlanner(true)
-	l.decisions = slices.Concat(l.keeperCommands(decisions), l.exitCommands(), l.releaseCommands())
+	l.decisions = slices.Concat(l.keeperCommands(decisions), l.exitCommands(), l.releaseCommands(), l.idleCommands())
 	l.fetchAt = min(l.fetchAt, next)
 	l.yieldTurns()
 	// Every copy times the wait after a jump, so that a change of steward does not restart it.

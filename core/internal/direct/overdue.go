@@ -54,7 +54,7 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 	case holder == monotonicOnly:
 		return core.Never
 	case w.number == 0 && uint64(s.ID) >= l.env.Registry.State().JumpedTo: // it has never had a lease, so one clock is enough
-		left, dated = epsilon.Stretch(s.TTL)-l.sinceOpened(s.ID).Abs(), true
+		left, dated = epsilon.Stretch(s.TTL)-l.keeper.sinceOpened(s.ID).Abs(), true
 	case holder == "": // release 0.5 writes no heartbeats
 		watch += epsilon.Stretch(epsilon.Stretch(core.KeepaliveInterval(s.TTL)))
 	}
@@ -65,7 +65,7 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 	if left > 0 {
 		at = max(at, l.env.Now.Add(left))
 	}
-	if !w.renewed && left <= epsilon.Stretch(s.TTL)-s.TTL+countdownLag {
+	if !w.renewed && s.Led+len(s.Stands) > 0 && left <= epsilon.Stretch(s.TTL)-s.TTL+countdownLag {
 		w.overdueEnd = at
 	}
 	return at
@@ -73,10 +73,10 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 
 // sinceOpened returns the age of a live session that has never renewed, by the wall clocks. Protocol 5 does not record
 // it, so there every such session counts as old.
-func (l *Log) sinceOpened(id core.SessionID) time.Duration {
-	all := l.env.Registry.State().Sessions
+func (k *keeper) sinceOpened(id core.SessionID) time.Duration {
+	all := k.env.Registry.State().Sessions
 	i, _ := slices.BinarySearchFunc(all, uint64(id), func(s *logpb.Session, id uint64) int { return cmp.Compare(s.Id, id) })
-	return time.Duration(l.env.Wall - all[i].ResponsiveSinceNs)
+	return time.Duration(k.env.Wall - all[i].ResponsiveSinceNs)
 }
 
 // leftByStamps returns what remains of a lease by the stamp that ends it first. dated is false if a new stamp could help

@@ -1,6 +1,9 @@
 package direct
 
-import "github.com/omnirelay/leadership/core"
+import (
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
+)
 
 // A planned session may hold a job under a long lease from its first entry on. If its caller has left before it learned of
 // the session, nobody would close it. So the copy does that, unless a keepalive arrives within the ordinary TTL.
@@ -19,6 +22,11 @@ func (l *Log) consultPlanner(fetched bool) {
 	}
 	if fetched {
 		l.releaseUnclaimed()
+	}
+	if p, ok := planner.(log.LeasePlanner); ok {
+		p.Observe(l.env.Now, l.keeper.lapsing())
+	}
+	if fetched {
 		planner.Fetched(l.env.Registry, l.env.Wall, l.latest.Hints)
 	}
 	commands, needsFetch := planner.Plan(l.env.Registry, l.env.Wall)
@@ -52,4 +60,15 @@ func (l *Log) releaseUnclaimed() {
 			o.claimBy = min(o.claimBy, l.env.Now.Add(l.env.Config.DirectTTL))
 		}
 	}
+}
+
+// lapsing lists this copy's sessions under which no run may begin, because their members could not start it.
+func (k *keeper) lapsing() (ids []core.SessionID) {
+	for _, id := range core.SortedKeys(k.own) {
+		s, _ := k.env.Registry.Session(id)
+		if o := k.own[id]; o.fate != kept || o.ackedAge(k.env.Now) > s.TTL*3/4 || o.lapsedAt != 0 && o.acked.at <= o.lapsedAt {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -37,6 +37,8 @@ type recovery struct {
 	version uint32 // 0 if there was no registry
 	end     place
 	whole   bool // the entries that were read again include end
+	// repair is appended instead of a jump, if the latest fetch has shown that only it is missing.
+	repair *logpb.Command
 }
 
 // recoverFrom continues with g instead of the replica's registry.
@@ -66,6 +68,18 @@ func (c *recovery) complete(r *store.Reply) bool {
 		return false
 	}
 	return c.registry.JumpedOver(c.highest) || r.Lead.Term == c.term && c.registry.HighestGiven() >= c.highest
+}
+
+// finishRecovery passes the recovered registry on to the replica, unless it needs a jump or a repair first.
+func (l *Log) finishRecovery(r *store.Reply) {
+	c := l.recovery
+	if c.repair = nil; !c.complete(r) {
+		return
+	}
+	if c.repair = l.keeper.lostResignation(c); c.repair == nil {
+		l.keeper.compareWith(c)
+		l.restored, l.recovery = c.registry, nil
+	}
 }
 
 // jump returns the commands that make the recovered registry usable, and the term that they begin. Like the counter,

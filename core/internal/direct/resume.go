@@ -9,8 +9,8 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
-// This file decides what happens to a copy's own session after a jump has suspended it. The session resumes only if no
-// lost entry can have given one of its scopes to another. Otherwise it is forfeited.
+// This file decides what happens to a copy's own session after a jump has suspended it. The session resumes only with the
+// scopes that no lost entry can have given to another. If its member cannot be told which those are, it is forfeited.
 
 // fate is how far a session of this copy is from being usable.
 type fate int
@@ -42,12 +42,40 @@ func senderOf(c *logpb.Command) core.SessionID {
 	return core.SessionID(max(c.GetStand().GetSession(), c.GetWithdraw().GetSession(), c.GetResign().GetSession(), c.GetBeginRun().GetSession()))
 }
 
-// compareWith forfeits the sessions of which a recovered registry may lack a change.
+// lossOf returns what a recovered registry lacks of a session that this copy still keeps.
+func (k *keeper) lossOf(id core.SessionID, c *recovery) registry.Loss {
+	s, _ := c.registry.Session(id)
+	if o := k.own[id]; c.whole || o.fate != kept || s.SuspendedAt == 0 || s.SuspendedAt >= o.changedAt {
+		return registry.Loss{}
+	}
+	return c.registry.LossOf(id, k.env.Registry)
+}
+
+// lostResignation returns a command that repeats resignations which a recovered registry lacks, or nil. They must be in the log
+// before the replica gets that registry, or a view would bring an old fence back.
+func (k *keeper) lostResignation(c *recovery) *logpb.Command {
+	for _, id := range core.SortedKeys(k.own) {
+		if loss := k.lossOf(id, c); !loss.Fatal && len(loss.Resignations) > 0 {
+			resign := &logpb.Resign{Session: uint64(id), GivenUp: loss.Resignations[:min(len(loss.Resignations), core.MaxResigns)]}
+			command := k.env.Own(&logpb.Command{Why: jumpReason, Kind: &logpb.Command_Resign{Resign: resign}})
+			command.Base = c.registry.Revision()
+			return command
+		}
+	}
+	return nil
+}
+
+// compareWith forfeits the sessions that cannot go on in a recovered registry. One that has lost an election is renewed again
+// only after its member has heard of that.
 func (k *keeper) compareWith(c *recovery) {
 	for _, id := range core.SortedKeys(k.own) {
 		g, o := c.registry, k.own[id]
-		if s, _ := g.Session(id); !c.whole && s.SuspendedAt != 0 && s.SuspendedAt < o.changedAt {
-			o.fate = max(o.fate, forfeited)
+		switch loss := k.lossOf(id, c); {
+		case loss.Fatal:
+			o.fate = forfeited
+		case loss.Elections:
+			o.mustSee = g.State().Changes
+			o.received, o.writing, o.written, o.checking = o.acked, o.acked, o.acked, o.acked
 		}
 		o.changedAt = g.Revision() // its entries were not seen one by one
 	}

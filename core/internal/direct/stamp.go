@@ -55,8 +55,10 @@ func sessionOfHint(name string) (core.SessionID, bool) {
 }
 
 // jobHint returns a hint's value as of the latest fetch. It is empty if there is none.
-func (l *Log) jobHint(id core.SessionID, kind string) string {
-	i, found := slices.BinarySearchFunc(l.latest.Hints, jobHintName(id, kind), func(h store.Cell, name string) int { return strings.Compare(h.Name, name) })
+func (l *Log) jobHint(id core.SessionID, kind string) string { return l.hint(jobHintName(id, kind)) }
+
+func (l *Log) hint(name string) string {
+	i, found := slices.BinarySearchFunc(l.latest.Hints, name, func(h store.Cell, name string) int { return strings.Compare(h.Name, name) })
 	if !found {
 		return ""
 	}

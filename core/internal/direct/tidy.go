@@ -39,6 +39,7 @@ func (l *Log) Busy() bool {
 }
 
 func (l *Log) scheduleTidying() {
+	l.tallyAt = l.nextTally()
 	l.publishAt = l.tidyTime(l.publishAt, len(l.unpublished()) > 0)
 	if len(l.newSightings()) > 0 || len(l.unstamped()) > 0 {
 		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
@@ -71,8 +72,8 @@ func (l *Log) tidyCall() store.Call {
 	if l.turns.unsent {
 		hints, l.turns.unsent = append(hints, l.turns.own.hint()), false
 	}
-	if len(hints) > 0 {
-		l.noteWritten(hints)
+	l.noteWritten(hints)
+	if hints = append(hints, l.dueTallies()...); len(hints) > 0 {
 		return store.Call{Renew: &store.Renew{Identity: l.latest.Identity, Hints: hints}}
 	}
 	if r := l.observerCall(); r != nil {

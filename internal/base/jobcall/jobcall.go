@@ -48,3 +48,9 @@ func (e *NotRun) Error() string { return e.Key + " of " + e.Scope + " was not ru
 
 // Unwrap returns the reason.
 func (e *NotRun) Unwrap() error { return e.Why }
+
+// Unstarted is the result of a job's function that has not started its command, so that the run uses no attempt. The call returns Why.
+type Unstarted struct{ Why error }
+
+// Error returns the text of the reason.
+func (e Unstarted) Error() string { return e.Why.Error() }

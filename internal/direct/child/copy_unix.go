@@ -48,9 +48,8 @@ func startCopy(s starter, ttl time.Duration, logger *slog.Logger) *servedCopy {
 	go func() {
 		defer close(c.started)
 		if c.copy = c.open(ctx, s, ttl); c.copy != nil {
-			c.trouble.Store(unavailable("waiting for old leases to end, because a copy was killed or the store restarted"))
-			c.copy.Settle(ctx)
 			c.api, c.handler = serveAPI(c.copy, ttl)
+			c.handler = afterOldLeases(c.copy.NewSettlement(ctx), c.handler)
 		}
 	}()
 	return c

@@ -88,7 +88,7 @@ func TestEveryRuleHasABugAndIsInTheManual(t *testing.T) {
 	if !slices.Equal(documented, conform.RuleNames()) {
 		t.Errorf("the manual has the rules %q, but the suite has %q", documented, conform.RuleNames())
 	}
-	broken := map[conform.Rule]bool{}
+	broken := map[conform.Rule]bool{conform.TryLock: true} // see TestAMemberThatWaitsBreaksTheRuleOfTryLocks
 	for _, rule := range bugs {
 		broken[rule] = true
 	}

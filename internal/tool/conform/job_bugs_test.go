@@ -45,3 +45,15 @@ func TestEachBugOfAJobFailsItsScenario(t *testing.T) {
 		}
 	})
 }
+
+// The HTTP member knows no try-lock, so it waits under every obstacle, and campaigns again after its work.
+func TestAMemberThatWaitsBreaksTheRuleOfTryLocks(t *testing.T) {
+	t.Parallel()
+	o := options("correct")
+	o.TryLocks = true
+	for _, r := range runVirtually(t, o, 0)[1:] {
+		if r.Rule != conform.TryLock || r.Verdict != conform.Broken {
+			t.Errorf("%+v", r)
+		}
+	}
+}

@@ -17,6 +17,7 @@ const (
 	TTLVariable   = "CONFORM_TTL_MS"
 	StoreVariable = "CONFORM_STORE" // only in direct mode
 	KeyVariable   = "CONFORM_KEY"   // only for the rules of jobs
+	TryVariable   = "CONFORM_TRY"   // only for the rule of try-locks
 )
 
 const (

@@ -40,6 +40,7 @@ type node struct {
 	controlpb.UnimplementedLeadershipViewServiceServer
 	controlpb.UnimplementedLeadershipRegistryServiceServer
 	controlpb.UnimplementedLeadershipRunServiceServer
+	controlpb.UnimplementedLeadershipWaitServiceServer
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	cluster                  *cluster
@@ -84,6 +85,7 @@ func (n *node) start(on Machine, config *tls.Config) error {
 	controlpb.RegisterLeadershipViewServiceServer(n.grpc, n)
 	controlpb.RegisterLeadershipRegistryServiceServer(n.grpc, n)
 	controlpb.RegisterLeadershipRunServiceServer(n.grpc, n)
+	controlpb.RegisterLeadershipWaitServiceServer(n.grpc, n)
 	controlpb.RegisterLeadershipJobServiceServer(n.grpc, n)
 	controlpb.RegisterLeadershipJobKeyServiceServer(n.grpc, n)
 	go func() { _ = n.http.ServeTLS(forHTTP, "", "") }()

@@ -28,6 +28,7 @@ func (n *node) routes() http.Handler {
 	mux.Handle(session+"begin", route(n, n.BeginRun))
 	mux.Handle("POST /control/jobs/take", route(n, n.TakeRun))
 	mux.Handle("POST /control/jobs/await", route(n, n.AwaitKey))
+	mux.Handle("GET /control/waiting", route(n, n.ExplainWait))
 	mux.Handle("POST /control/scopes/declare", route(n, n.DeclareScopes))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, r, core.Refuse(core.CodeUnsupported, "the conformance suite does not serve this call"))

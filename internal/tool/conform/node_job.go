@@ -9,7 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/runqueue"
+	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -18,13 +18,14 @@ const jobKey = "v42"
 
 // jobSetting is how the nodes treat the caller of a job. By default, its take begins a run.
 type jobSetting struct {
-	busy           bool // the caller must watch
-	needsCandidacy bool // the caller must campaign
-	completed      bool // the key has succeeded
-	overtaken      bool // the key succeeds elsewhere just before BeginRun
-	loseRun        bool // the next run that is taken ends at once, but its session lives on
-	longLease      bool // sessions get a longer TTL than the caller asks for
-	noTake         bool // as in release 0.5
+	busy           bool   // the caller must watch
+	needsCandidacy bool   // the caller must campaign
+	completed      bool   // the key has succeeded
+	overtaken      bool   // the key succeeds elsewhere just before BeginRun
+	loseRun        bool   // the next run that is taken ends at once, but its session lives on
+	longLease      bool   // sessions get a longer TTL than the caller asks for
+	noTake         bool   // as in release 0.5
+	obstacle       string // what keeps a try-lock out; see package obstacle
 }
 
 // jobRecord is what the caller of a job has done.
@@ -63,7 +64,7 @@ func checkTake(r *controlpb.TakeRunRequest) error {
 	switch {
 	case r.RequestId == "" || r.CallId == "":
 		return core.Invalid("requestId", "both requestId and callId are required")
-	case r.Scope != scope || r.Key != jobKey:
+	case r.Scope != scope || r.Key != jobKey && !r.Lock:
 		return core.Invalid("key", "read the scope from %s, and the key from %s", ScopeVariable, KeyVariable)
 	case len(r.Open.GetStands())+len(r.Open.GetRests()) > 0 || r.Open.GetReplaces() != 0:
 		return core.Invalid("open", "must not have stands, rests or replaces; close an earlier session first")
@@ -114,6 +115,9 @@ func (c *cluster) take(r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse,
 	switch {
 	case c.completed:
 		answer.Next = string(runqueue.Stop)
+	case c.obstacle != "" && r.NoWait && !c.needsCandidacy:
+		answer.Next, answer.Obstacle = string(runqueue.Stop), c.explanation().Reason
+	case c.obstacle != "", c.needsCandidacy && r.ShareSession:
 	case c.busy:
 		answer.Next, answer.Obstacle = string(runqueue.Watch), &controlpb.RunObstacle{Kind: runqueue.Led, Detail: "another process runs the job"}
 	case r.Wait.AsDuration() > 0:
@@ -124,14 +128,17 @@ func (c *cluster) take(r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse,
 	return answer, nil
 }
 
-// openForTake completes an answer with a new session, which campaigns or has the run.
+// openForTake completes an answer with a session, which campaigns or has the run.
 func (c *cluster) openForTake(r *controlpb.TakeRunRequest, answer *controlpb.TakeRunResponse) error {
 	command, err := wire.OpenSessionCommand(r.Open)
 	if err != nil {
 		return err
 	}
-	opened, err := c.open(command.GetOpenSession())
-	if err != nil {
+	var opened *core.Result
+	if s := c.latest(); r.ShareSession && s != nil && s.live && slices.Contains(r.Sessions, uint64(s.id)) {
+		c.viewChanged()
+		opened = &core.Result{Revision: c.revision, Session: uint64(s.id)}
+	} else if opened, err = c.open(command.GetOpenSession()); err != nil {
 		return err
 	}
 	answer.Session, c.taken[r.RequestId] = c.openResponse(opened), answer
@@ -141,6 +148,9 @@ func (c *cluster) openForTake(r *controlpb.TakeRunRequest, answer *controlpb.Tak
 	c.fence++
 	c.leader, c.begun[c.fence] = c.latest(), true
 	answer.Next, answer.FenceToken, answer.Attempts = string(runqueue.Run), c.fence, uint32(len(c.begun))
+	if answer.Revision = c.revision; r.ShareSession {
+		answer.Grant = wire.SessionViewProto(c.view(c.leader, false)).Grants[0]
+	}
 	if c.loseRun {
 		c.loseRun = false
 		c.depose()

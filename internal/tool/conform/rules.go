@@ -26,6 +26,7 @@ const (
 	JobLease     Rule = "job-lease"
 	JobRetry     Rule = "job-retry"
 	JobResult    Rule = "job-result"
+	TryLock      Rule = "try-lock"
 )
 
 // scenario is one test of a rule.
@@ -68,7 +69,7 @@ var scenarios = []scenario{
 
 // RuleNames lists the rules in the order of the manual.
 func RuleNames() (names []string) {
-	for _, s := range slices.Concat(scenarios, jobScenarios) {
+	for _, s := range slices.Concat(scenarios, jobScenarios, tryScenarios) {
 		names = append(names, string(s.rule))
 	}
 	return slices.Compact(names)

@@ -3,6 +3,7 @@ package conform_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -37,6 +38,12 @@ func runSDKMember() {
 		return nil
 	}
 	go func() {
+		if os.Getenv(conform.TryVariable) != "" {
+			if errors.Is(c.Lock(context.Background(), client.Scope{ID: scopes[0].ID, NoWait: true}, work), client.ErrBusy) {
+				fmt.Println("busy")
+			}
+			return
+		}
 		key := os.Getenv(conform.KeyVariable)
 		if key == "" {
 			panic(c.Run(context.Background(), scopes, work))

@@ -34,7 +34,7 @@ const (
 	confirmations = 3 // attempts without delays that must fail, if the failure is not proved
 )
 
-// Options configure [Run]. All but Rules, Direct, Jobs and Machine are required.
+// Options configure [Run]. All but Rules, Direct, Jobs, TryLocks and Machine are required.
 type Options struct {
 	Command  []string      // starts the member
 	Rules    []string      // the names of the rules to test; empty means all
@@ -43,6 +43,7 @@ type Options struct {
 	Parallel int           // how many scenarios run at a time
 	Direct   bool          // the member is a package in direct mode
 	Jobs     bool          // the member calls a job, and only the rules of jobs apply
+	TryLocks bool          // the member tries a lock, and only that rule applies
 	Machine  Machine       // nil means this one
 }
 
@@ -127,6 +128,8 @@ func (o *Options) scenarios() ([]scenario, error) {
 	all := scenarios
 	if o.Jobs {
 		all = jobScenarios
+	} else if o.TryLocks {
+		all = tryScenarios
 	}
 	for _, name := range o.Rules {
 		if err := o.checkRule(name, all); err != nil {
@@ -145,7 +148,7 @@ func (o *Options) checkRule(name string, all []scenario) error {
 	case o.Direct && needsNodes(Rule(name)):
 		return fmt.Errorf("the rule %s does not apply in direct mode; test it without --direct", name)
 	case !slices.ContainsFunc(all, func(s scenario) bool { return s.rule == Rule(name) }):
-		return fmt.Errorf("cannot test the rule %s; use --jobs for the rules of jobs, and only for those", name)
+		return fmt.Errorf("cannot test the rule %s; use --jobs for the rules of jobs and --try-locks for try-lock, and only for those", name)
 	}
 	return nil
 }
@@ -222,6 +225,8 @@ func (s *suite) play(t *trial, sc scenario) error {
 	}
 	if s.Jobs {
 		env = append(env, KeyVariable+"="+jobKey)
+	} else if s.TryLocks {
+		env = append(env, TryVariable+"=1")
 	}
 	env = append([]string{client.ClusterVariable + "=" + file, "OMNIRELAY_WITNESS=" + client.NoWitness,
 		ScopeVariable + "=" + scope, fmt.Sprint(TTLVariable, "=", t.ttl.Milliseconds())}, env...)

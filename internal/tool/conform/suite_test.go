@@ -80,6 +80,13 @@ func TestCorrectCallersOfJobsPass(t *testing.T) {
 	})
 }
 
+func TestTheSDKsTryLockPasses(t *testing.T) {
+	t.Parallel()
+	o := options("sdk")
+	o.TryLocks = true
+	wantPassed(t, run(t, o))
+}
+
 func TestAMemberThatDoesNotCooperateGetsNoVerdict(t *testing.T) {
 	together(t, map[string]string{
 		"exits":          "before it opened a session",

@@ -43,6 +43,7 @@ type trial struct {
 	over    map[uint64]failure // by fence: what it proves if the member acts under it from now on
 	ifExits *failure           // what it proves if the member exits from now on
 
+	gaveUp  bool // the member has printed busy
 	failure *failure
 	delayed bool // the suite or the member lost more than a tenth of the TTL at once
 	log     string
@@ -236,6 +237,8 @@ func (t *trial) readAnswer() ([]string, error) {
 				return nil, errExited
 			case len(words) == 1 && words[0] == "no", len(words) == 3 && words[0] == "yes":
 				return words, nil
+			case len(words) == 1 && words[0] == "busy":
+				t.gaveUp = true
 			case len(words) == 2 && words[0] == "start":
 				t.started(words[1])
 			default:

@@ -43,48 +43,51 @@ type sheet struct {
 	WallNs  int64    `json:"at"`
 	Tickets []ticket `json:"tickets"`
 
-	raw       string
-	changedAt time.Time // when this copy first saw this value
+	name, raw string
+	changedAt core.Time // when this copy first saw this value
 	renewed   bool      // it has seen another before
 }
 
 // live reports whether the writer still waits. The wall clocks decide only until this copy has seen the sheet change.
-func (s *sheet) live(wallNs int64) bool {
-	return time.Since(s.changedAt) < TicketLife && (s.renewed || time.Duration(wallNs-s.WallNs).Abs() < TicketLife)
+func (s *sheet) live(at Moment) bool {
+	return at.Now.Sub(s.changedAt) < TicketLife && (s.renewed || time.Duration(at.WallNs-s.WallNs).Abs() < TicketLife)
 }
 
-// readTickets keeps the other copies' sheets from a fetch. mu is held.
-func (q *Queue) readTickets(hints []store.Cell, wallNs int64) {
-	before := q.sheets
-	q.sheets, q.abandoned = map[string]*sheet{}, nil
+// readTickets keeps the other copies' sheets from a fetch.
+func (q *Queue) readTickets(at Moment, hints []store.Cell) {
+	before := map[string]*sheet{}
+	for _, s := range q.sheets {
+		before[s.name] = s
+	}
+	q.sheets, q.abandoned = nil, nil
 	for _, h := range hints {
 		if !strings.HasPrefix(h.Name, ticketsPrefix) || h.Name == q.name {
 			continue
 		}
 		s := before[h.Name]
 		if s == nil || s.raw != string(h.Value) {
-			s = &sheet{raw: string(h.Value), changedAt: time.Now(), renewed: s != nil}
+			s = &sheet{name: h.Name, raw: string(h.Value), changedAt: at.Now, renewed: s != nil}
 			if json.Unmarshal(h.Value, s) != nil || len(s.Tickets) > maxTickets {
 				s.Tickets = nil
 			}
 		}
-		if q.sheets[h.Name] = s; !s.live(wallNs) && len(q.abandoned) < maxDropped {
+		if q.sheets = append(q.sheets, s); !s.live(at) && len(q.abandoned) < maxDropped {
 			q.abandoned = append(q.abandoned, h.Name)
 		}
 	}
 }
 
-// line returns the tickets of the other callers of a scope, best first. mu is held.
-func (q *Queue) line(c *call, wallNs int64) (all []ticket) {
+// line returns the tickets of the other callers of a scope, best first.
+func (q *Queue) line(at Moment, c *Call) (all []ticket) {
 	for _, s := range q.sheets {
 		for _, t := range s.Tickets {
-			if t.Scope == c.scope() && s.live(wallNs) {
+			if t.Scope == c.r.Scope() && s.live(at) {
 				t.Member = core.RunError(t.Member) // it is printed
 				all = append(all, t)
 			}
 		}
 	}
-	for _, other := range q.scopes[c.scope()] {
+	for _, other := range q.scopes[c.r.Scope()] {
 		if other != c && other.queued {
 			all = append(all, other.ticket)
 		}
@@ -93,10 +96,10 @@ func (q *Queue) line(c *call, wallNs int64) (all []ticket) {
 	return all
 }
 
-// ownTickets returns the tickets to publish. mu is held.
+// ownTickets returns the tickets to publish.
 func (q *Queue) ownTickets() (all []ticket) {
-	for _, calls := range q.scopes {
-		for _, c := range calls {
+	for _, scope := range core.SortedKeys(q.scopes) {
+		for _, c := range q.scopes[scope] {
 			if c.queued {
 				all = append(all, c.ticket)
 			}
@@ -106,23 +109,29 @@ func (q *Queue) ownTickets() (all []ticket) {
 	return all[:min(len(all), maxTickets)]
 }
 
-// Publish calls write if this copy's tickets have changed, or if renew is true and they are getting old. The first and the last
-// write of a wait also delete the tickets of dead copies. Publish must not be called concurrently.
-func (q *Queue) Publish(renew bool, write func(*store.Renew) (succeeded bool)) {
-	q.mu.Lock()
+// publication is one write of this copy's tickets.
+type publication struct {
+	tickets []ticket
+	at      core.Time
+}
+
+// Publication returns the write that is due if this copy's tickets have changed, or if renew is true and they are getting old.
+// Otherwise it returns nil. The first and the last write of a wait also delete the tickets of dead copies.
+func (q *Queue) Publication(at Moment, renew bool) *store.Renew {
 	own, abandoned := q.ownTickets(), slices.Clone(q.abandoned)
-	q.mu.Unlock()
-	if slices.Equal(own, q.published) && (!renew || len(own) == 0 || time.Since(q.publishedAt) < TicketLife/4) {
-		return
+	if slices.Equal(own, q.published.tickets) && (!renew || len(own) == 0 || at.Now.Sub(q.published.at) < TicketLife/4) {
+		return nil
 	}
-	change, began := &store.Renew{DropHints: append(abandoned, q.name)}, time.Now()
+	q.publishing = publication{own, at.Now}
+	change := &store.Renew{DropHints: append(abandoned, q.name)}
 	if len(own) > 0 {
-		value, _ := json.Marshal(sheet{WallNs: q.wall(), Tickets: own}) // it has only strings and integers
-		if change.Hints, change.DropHints = []store.Cell{{Name: q.name, Value: value}}, nil; len(q.published) == 0 {
+		value, _ := json.Marshal(sheet{WallNs: at.WallNs, Tickets: own}) // it has only strings and integers
+		if change.Hints, change.DropHints = []store.Cell{{Name: q.name, Value: value}}, nil; len(q.published.tickets) == 0 {
 			change.DropHints = abandoned
 		}
 	}
-	if write(change) {
-		q.published, q.publishedAt = own, began
-	}
+	return change
 }
+
+// Published reports that the store has accepted the latest [Queue.Publication].
+func (q *Queue) Published() { q.published = q.publishing }

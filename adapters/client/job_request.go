@@ -1,0 +1,120 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/runqueue"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// request returns a new request of the call. With a wait it only watches. mu is held.
+func (j *jobCall) request(wait time.Duration) *controlpb.TakeRunRequest {
+	c, s := j.client, j.Scope
+	r := &controlpb.TakeRunRequest{
+		RequestId: rand.Text(), CallId: j.id, Scope: s.ID, Key: j.run.Key, Period: j.period, Schedule: j.schedule, Since: j.since.Load(),
+		MaxAttempts: uint32(j.Attempts), MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
+		Stand:    &controlpb.Wish{Selector: &controlpb.Selector{Kind: s.Kind, Namespace: s.Namespace, Labels: s.Labels}, Priority: s.Priority},
+		Sessions: c.sessionsForRuns(), Timeout: j.timeout, NoWait: s.NoWait, Wait: ifPositive(wait), Lock: j.lock,
+	}
+	// On a cluster, jobs share the session that the client opens on its stream.
+	if o := &c.o; o.Copy != nil && j.withoutCandidacy() {
+		r.FixedTtl, r.Open = o.Copy.JobTTL() != 0, &controlpb.OpenSessionRequest{
+			RequestId: c.jobs.opening, MemberId: o.MemberID, Process: o.Process, Address: o.Address, Labels: o.Labels,
+			Weight: proto.Uint32(max(o.Weight, 1)), Ttl: durationpb.New(cmp.Or(o.Copy.JobTTL(), o.TTL)),
+		}
+	}
+	return r
+}
+
+func mustCampaign() *controlpb.TakeRunResponse {
+	return &controlpb.TakeRunResponse{Next: string(runqueue.Campaign), Verdict: core.KeyDue}
+}
+
+func ifPositive(d time.Duration) *durationpb.Duration {
+	if d <= 0 {
+		return nil
+	}
+	return durationpb.New(d)
+}
+
+// look asks the service what to do, and takes nothing.
+func (j *jobCall) look(ctx context.Context, wait time.Duration) (*controlpb.TakeRunResponse, error) {
+	j.client.mu.Lock()
+	request := j.request(wait)
+	j.client.mu.Unlock()
+	return j.consult(ctx, ctx, request)
+}
+
+// consult repeats a request until it is answered or ctx ends. A request that is under way may last until lingering ends.
+func (j *jobCall) consult(ctx, lingering context.Context, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
+	// A campaign decides as well as an answer, except that an older node would ignore a limit on attempts.
+	needsAnswer := r.Open != nil || j.Attempts > 0
+	for try := 1; ; try++ {
+		answer, err := j.send(lingering, r, needsAnswer)
+		if err != nil && needsAnswer && r.ShareSession && !j.lock {
+			j.client.noteStray(r.Scope)
+		}
+		switch {
+		case err == nil:
+			j.note(answer)
+			return answer, nil
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case !needsAnswer:
+			return mustCampaign(), nil
+		case j.finalRefusal(err) != nil:
+			return nil, j.finalRefusal(err)
+		}
+		if j.noteSilence(); !j.pause(ctx, retryPause(minCallPause, maxCallPause, try)) {
+			return nil, cmp.Or(context.Cause(ctx), ErrClosed)
+		}
+		j.client.refreshSessions(r)
+	}
+}
+
+func (j *jobCall) send(ctx context.Context, r *controlpb.TakeRunRequest, needsAnswer bool) (*controlpb.TakeRunResponse, error) {
+	wait := r.GetWait().AsDuration()
+	if r.Open != nil && wait == 0 {
+		wait = core.DefaultMaxElectionWindow
+	}
+	held := longPoll{wait: wait}
+	if r.Open == nil && r.ShareSession && needsAnswer { // Invoke would repeat it for good, even after the lease has ended
+		wait = callWithin
+	}
+	if r.Open != nil || r.ShareSession || !needsAnswer {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, wait+lookupWithin)
+		defer cancel()
+	}
+	answer, err := controlpb.NewLeadershipRunServiceClient(j.client).TakeRun(ctx, r, held)
+	if err != nil && r.Open == nil {
+		return j.takeFromOldNode(ctx, r, err)
+	}
+	return answer, err
+}
+
+// whyStop returns the error for an answer that ends the call without a run.
+func (j *jobCall) whyStop(answer *controlpb.TakeRunResponse) error {
+	switch o := answer.GetObstacle(); {
+	case answer.GetVerdict() != core.KeyDue:
+		return verdictError(answer.GetVerdict())
+	case runqueue.Step(answer.GetNext()) != runqueue.Stop:
+		return fmt.Errorf("the cluster tells this job to %.40q; upgrade this program", answer.GetNext())
+	case o.GetKind() == runqueue.ScopeCordoned:
+		return cordonedError(scopeCordoned + " " + j.Scope.ID)
+	case o.GetKind() == runqueue.Cordoned:
+		return cordonedError(o.GetDetail())
+	case o == nil:
+		return ErrBusy
+	default:
+		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, o.GetMemberId(), j.Scope.ID, o.GetSince().AsTime().Local().Format(time.DateTime+" MST"))
+	}
+}
