@@ -214,7 +214,7 @@ func TestPackagesAskWhyTheyWait(t *testing.T) {
 		forBothPackages(t, name, func(t *testing.T, cmd *exec.Cmd) {
 			var lists atomic.Int64
 			o := observe(t, cmd, "try", time.Minute, func(w http.ResponseWriter, r *http.Request) bool {
-				asks := r.URL.Path == "/control/waiting"
+				asks := r.URL.Path == "/control/waiting" || r.URL.Path == "/control/jobs/take"
 				if r.Method == http.MethodGet && !asks {
 					lists.Add(1)
 				}

@@ -40,3 +40,49 @@ export interface Opened {
   /** The node's estimate of the shortest safe TTL, such as `0.200s`. Nodes before 0.4 give none. */
   safeTtl?: string | null
 }
+
+export interface Result {
+  succeeded: boolean
+  unstarted?: boolean
+  error?: string
+}
+
+export type Outcome = Claim & Result
+
+export interface Resignation {
+  givenUp?: Claim[]
+  finished?: Outcome[]
+  rests?: string[]
+}
+
+export interface Obstacle {
+  kind: string
+  detail: string
+}
+
+export interface Permission {
+  attempts?: number
+  traced?: boolean
+}
+
+export interface KeyAnswer {
+  verdict: string
+  revision?: number
+  crowded?: boolean
+  forgottenKeys?: number
+}
+
+export interface TakeRequest {
+  lock?: boolean
+  noWait: boolean
+  open: object | undefined
+  [field: string]: unknown
+}
+
+export interface TakeAnswer extends Permission, KeyAnswer {
+  next: string
+  session?: Opened
+  fenceToken: number
+  grant?: Grant
+  obstacle?: Obstacle
+}

@@ -52,11 +52,7 @@ export class Client {
     checkNames('client.lead', options, leadNames)
     checkServiceTtl(this.#settings.store)
     checkWork(work)
-    const turn = new Turn(this.#settings, scope, options)
-    return turn.take(async () => {
-      const { leadership } = await turn.elect()
-      return turn.hold(leadership, perform(work, leaseOf(leadership).lease, this.#settings.log))
-    })
+    return new Turn(this.#settings, scope, options).take(({ leadership }) => perform(work, leaseOf(leadership).lease, this.#settings.log))
   }
 
   /**

@@ -12,8 +12,10 @@ export interface Call {
   /** With a body the call is a POST, and otherwise a GET. */
   body?: object
   headers?: Record<string, string>
-  /** Uses a separate socket, so that other calls need no handshake while the node holds this one. It keeps no process alive. */
+  /** Uses a separate socket, so that other calls need no handshake while the node holds this one. */
   apart?: boolean
+  /** The call keeps no process alive. */
+  background?: boolean
 }
 
 /** The HTTPS connections to one node, or in direct mode the way to the child process. */
@@ -34,7 +36,7 @@ export class Connection {
     return store ? sendToChild(store, call, signal) : this.#sendToNode(call, signal)
   }
 
-  #sendToNode({ path, body, headers, apart }: Call, signal: AbortSignal): Promise<Answer> {
+  #sendToNode({ path, body, headers, apart, background }: Call, signal: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the bearer function may hang
       this.settings.bearer().then(bearer => {
@@ -47,7 +49,7 @@ export class Connection {
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
         }, response => {
           resolve({ status: response.statusCode ?? 0, headers: response.headers, body: response })
-        }).on('socket', socket => { if (apart) socket.unref() }).on('error', reject).end(body && JSON.stringify(body))
+        }).on('socket', socket => { if (background) socket.unref() }).on('error', reject).end(body && JSON.stringify(body))
         if (this.left.aborted) this.leave()
       }).catch(reject)
     })

@@ -1,13 +1,12 @@
-import { JobWait, longestRun, type Begun } from './job-wait.js'
-import { Completed, Key } from './key.js'
-import type { Leadership } from './leadership.js'
+import type { Begun } from './errand.js'
+import { Completed, ifSet, Key, longestRun } from './key.js'
 import { leaseOf, type JobLease, type Work } from './lease.js'
 import type { JobOptions } from './options.js'
-import { recordFailure, recordSuccess, warnOnExit } from './outcome.js'
+import { warnOnExit } from './outcome.js'
 import type { Period } from './period.js'
 import type { OneScope } from './scope.js'
 import type { Settings } from './settings.js'
-import { after, checkDuration, sleep, toDuration } from './time.js'
+import { after, checkDuration, toDuration } from './time.js'
 import { Turn } from './turn.js'
 import { perform } from './work.js'
 
@@ -18,7 +17,6 @@ export type JobResult<T> = { ran: true, result: T } | { ran: false, result?: und
 export class Job {
   readonly #turn: Turn
   readonly #key: Key
-  readonly #periodStart: Date | undefined
 
   constructor(private readonly settings: Settings, scope: OneScope, piece: { key: string } | Period, private readonly options: JobOptions) {
     const { attempts, maxRunTime, overdueAfter } = options
@@ -29,46 +27,39 @@ export class Job {
     if (overdueAfter !== undefined) checkDuration('overdueAfter', overdueAfter, 1000, longestRun)
     this.#turn = new Turn(settings, scope, options)
     const period = 'start' in piece ? { period: toDuration(piece.length), schedule: piece.schedule } : {}
-    this.#key = new Key(this.#turn.caller.nodes, { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts })
-    this.#periodStart = 'start' in piece ? new Date(piece.start) : undefined
+    this.#key = new Key(
+      { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts },
+      { maxRunTime: ifSet(maxRunTime), overdueAfter: ifSet(overdueAfter) }, 'start' in piece ? new Date(piece.start) : undefined,
+    )
   }
 
-  run<T>(work: Work<T, JobLease>): Promise<JobResult<T>> {
-    return this.#turn.take<JobResult<T>>(async () => {
-      const early = Number(this.#periodStart) - Date.now()
-      if (early > 0) await sleep(early, this.#turn.waiting)
-      const begun = await new JobWait(this.settings, this.#turn, this.#key, this.options).run()
-      return { ran: true, result: await this.#runAndRecord(begun, work) }
-    }).catch((error: unknown) => {
+  async run<T>(work: Work<T, JobLease>): Promise<JobResult<T>> {
+    const { key, scope } = this.#key.fields
+    let forget: (() => void) | undefined
+    try {
+      const result = await this.#turn.take(begun => {
+        forget = warnOnExit(() => { this.settings.log(`the process exited before ${key} of ${scope} was recorded, so it may run again`) })
+        return this.#perform(begun, work)
+      }, this.#key)
+      return { ran: true, result }
+    } catch (error) {
       if (error instanceof Completed) return { ran: false }
       throw error
-    })
+    } finally {
+      forget?.()
+    }
   }
 
-  async #runAndRecord<T>(begun: Begun, work: Work<T, JobLease>): Promise<T> {
-    const { leadership, permission: { attempts: attempt = 0, traced } } = begun, { key, scope } = this.#key.fields
+  async #perform<T>({ leadership, permission: { attempts: attempt = 0, traced } }: Begun, work: Work<T, JobLease>): Promise<T> {
+    const { fields: { key, scope }, periodStart } = this.#key
     if (this.options.overdueAfter && !traced) this.settings.log(`overdueAfter of ${scope} is ignored; upgrade all nodes to release 0.5`)
-    if (this.#key.due.forgottenKeys && attempt === 1 && !this.#periodStart) {
+    if (this.#key.due.forgottenKeys && attempt === 1 && !periodStart) {
       this.settings.log(`the cluster has forgotten old keys of ${scope}; if ${key} is one of them, it is running again`)
     }
-    const forget = warnOnExit(() => { this.settings.log(`the process exited before ${key} of ${scope} was recorded, so it may run again`) })
-    try {
-      const result = await this.#turn.hold(leadership, this.#perform(leadership, attempt, work)).catch(async (error: unknown) => {
-        await recordFailure(this.#turn, begun, error)
-        throw error
-      })
-      await recordSuccess(this.#turn, begun)
-      return result
-    } finally {
-      forget()
-    }
-  }
-
-  async #perform<T>(leadership: Leadership, attempt: number, work: Work<T, JobLease>): Promise<T> {
     const { maxRunTime = Infinity } = this.options, { lease, told } = leaseOf(leadership)
     const cancel = after(maxRunTime, () => { leadership.stop(`the run exceeded its maxRunTime of ${maxRunTime} ms`) })
     try {
-      const jobLease = Object.assign(lease, { key: this.#key.fields.key, periodStart: this.#periodStart, attempt })
+      const jobLease = Object.assign(lease, { key, periodStart, attempt })
       const result = await perform(work, jobLease, this.settings.log, { deep: true })
       if (told()) throw leadership.stopped.reason // `while (lease.held())` returns early, and must not complete the key
       return result

@@ -7,7 +7,7 @@ import type { Log } from './log.js'
 import type { Settings } from './settings.js'
 import { Silence, TimedOut } from './silence.js'
 import type { Sockets } from './sockets.js'
-import { after, jitter, now, onAbort, sleep } from './time.js'
+import { after, idle, jitter, now, onAbort, sleep } from './time.js'
 
 /** How long a node may hold a call that waits for a change. */
 export const longPoll = { wait: '4s', timeout: 6000 }
@@ -31,6 +31,7 @@ interface Attempt extends Call {
   giveUp?: AbortSignal | undefined
 }
 
+/** The calls of a pool do not keep the process alive. */
 interface Sharing {
   /** The calls use these connections, and follow them from node to node. */
   uses?: Sockets
@@ -41,6 +42,9 @@ interface Sharing {
 
 /** Sends calls to one node at a time, and moves on to the next node after a failure (failover). */
 export class Nodes {
+  /** Whether an attempt since the start of the latest command has no answer, and may still take effect. */
+  inDoubt = false
+  readonly #isPooled: boolean
   #connection: Connection
   #spare: Connection | undefined
   #index: number
@@ -51,8 +55,9 @@ export class Nodes {
   #slow = { path: '', until: 0 }
   #steered: Connection | undefined
 
-  constructor(private readonly settings: Settings, private readonly sharing: Sharing = {}) {
+  constructor(readonly settings: Settings, private readonly sharing: Sharing = {}) {
     const sockets = sharing.uses ?? sharing.steers, any = randomInt(settings.urls.length)
+    this.#isPooled = sockets !== undefined
     this.#index = (sockets ? sockets.preferred ??= any : any) - 1
     this.#steered = this.#connection = this.#next()
   }
@@ -84,12 +89,13 @@ export class Nodes {
   /** Makes one attempt. It throws Refused or Unavailable. */
   async call<T>(attempt: Attempt): Promise<T> {
     const throttle = this.settings.store ? undefined : this.sharing.uses?.throttle, { cancel = [] } = attempt
+    if (this.sharing.uses && attempt.giveUp?.aborted) throw new Unavailable('the call was cancelled')
     if (!throttle) return this.#send(attempt)
     if (Reflect.get(attempt.body ?? {}, 'wait') === longPoll.wait) {
       await throttle.giveWay(cancel)
       return this.#send(attempt)
     }
-    if (!await throttle.enter(cancel)) throw new Unavailable('too many requests of this process are waiting for a node')
+    if (!await throttle.enter([...cancel, attempt.giveUp])) throw new Unavailable('too many requests of this process wait for a node')
     return this.#send<T>(attempt).finally(() => { throttle.leave() })
   }
 
@@ -99,12 +105,13 @@ export class Nodes {
     const { store, ttl } = this.settings // direct mode has no other node to try
     const timeout = store ? longPoll.timeout : attempt.timeout ?? Math.min(Math.max(ttl / 4, 250), longPoll.timeout)
     const abort = (): void => { controller.abort() }
-    const { path, backoff, giveUp } = attempt, sent = now()
+    const { path, backoff, giveUp } = attempt, sent = now(), background = attempt.apart ?? this.#isPooled
     const longest = backoff?.timeout(timeout, path === this.#slow.path && sent < this.#slow.until) ?? timeout
-    const silence = new Silence({ usual: timeout, longest, giveUp, keepsAlive: !attempt.apart }, abort)
+    const silence = new Silence({ usual: timeout, longest, giveUp, keepsAlive: !background }, abort)
     const cancels = attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []
     try {
-      const answer = await readJson(await accepted(await connection.send(attempt, controller.signal)), () => { silence.restart() })
+      const response = await connection.send({ ...attempt, background }, controller.signal)
+      const answer = await readJson(await accepted(response), () => { silence.restart() })
       this.served()
       if (backoff && now() - sent > timeout) this.#slow = { path, until: now() + slowFor }
       return answer as T
@@ -141,7 +148,7 @@ export class Nodes {
   async command<T>(path: string, body: object, giveUp: AbortSignal, optional: string[] = []): Promise<T> {
     const fields: Record<string, unknown> = { ...body, requestId: randomUUID() }
     const based = (fields.open ?? fields) as { base?: number }
-    for (;;) {
+    for (this.inDoubt = false; ;) {
       try {
         return await this.insist<T>({ path, body: fields }, giveUp)
       } catch (error) {
@@ -164,7 +171,8 @@ export class Nodes {
 
   /** Waits before a retry, longer after each failure. Without `backoff`, the pause suits a lease that is running out. */
   pause(signal: AbortSignal | undefined, backoff?: Backoff): Promise<void> {
-    return sleep(backoff?.nextPause() ?? jitter(Math.min(10 * this.#failures, this.settings.ttl / 8, 1000)), signal)
+    const ms = backoff?.nextPause() ?? jitter(Math.min(10 * this.#failures, this.settings.ttl / 8, 1000))
+    return this.#isPooled ? idle(ms, signal) : sleep(ms, signal)
   }
 
   served(): void {
@@ -204,6 +212,7 @@ export class Nodes {
     if (error instanceof TimedOut) backoff?.timedOut()
     else if (!isRefused(error, 'overloaded')) uses?.clear()
     const stays = isRefused(error, 'overloaded') && backoff?.overloaded(retryAfter.get(error))
+    this.inDoubt ||= !isRefused(error, 'overloaded')
     if (!stays) this.leave(connection)
     return new Unavailable(why)
   }

@@ -54,8 +54,8 @@ export interface LeadOptions extends RunOptions {
   /** If false, the call throws {@link Busy} instead of waiting for another leader. It still waits for an unreachable cluster. */
   wait?: boolean | undefined
   /**
-   * The call throws {@link GaveUp} if it has waited this long, and up to 1 s more to look for a cordon. It does not limit the work.
-   * A job waits up to 6 s more for a pending request, and still runs if that has begun its run.
+   * The call throws {@link GaveUp} if it has waited this long. It does not limit the work.
+   * It waits up to 250 ms more for a pending request, and still runs if that wins the scope. A later win is released in the background.
    * With 0, the call tries once, for up to 5 s.
    */
   timeout?: number | undefined

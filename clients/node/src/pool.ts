@@ -1,18 +1,14 @@
 import { randomUUID } from 'node:crypto'
 import type { Opened } from './api.js'
+import type { Errand } from './errand.js'
+import { Lines } from './lines.js'
+import { OldNodes } from './old-nodes.js'
 import type { Settings } from './settings.js'
-import { keepIdle, SharedSession, type Offer, type Seat } from './shared-session.js'
+import { keepIdle, SharedSession, type Offer } from './shared-session.js'
 import { Sockets } from './sockets.js'
 import { afterIdle } from './time.js'
 
 const maxIdle = 4 // pools; calls that each have their own labels must not use up the member's sessions
-
-/** What other calls may know of a call. */
-export interface Neighbour {
-  seat: Seat | undefined
-  /** Describes the limit that keeps the call from campaigning, or is empty. */
-  limit: string
-}
 
 const pools = new Map<string, Pool>()
 const sessions = new Set<SharedSession>()
@@ -20,7 +16,7 @@ const sessions = new Set<SharedSession>()
 /** Closes all idle sessions and connections, and the others after their calls. */
 export async function closePools(): Promise<void> {
   for (const pool of pools.values()) pool.close()
-  await Promise.all([...sessions].map(shared => shared.retire()))
+  await Promise.all([...sessions].map(shared => shared.awaitClose()))
 }
 
 function beforeExit(): void {
@@ -32,17 +28,17 @@ export class Pool {
   readonly sockets = new Sockets()
   readonly offers = new Set<Offer>()
   readonly sessions = new Map<number, SharedSession>()
-  /** In direct mode, takes with the same value open one session. */
+  /** Takes with the same value open one session. */
   opening = randomUUID()
   /** It is not aborted while a request may open the session that the other calls wait for. */
   opened = AbortSignal.abort()
-  readonly #lines = new Map<string, Map<Neighbour, AbortController>>()
+  readonly lines = new Lines<Errand>()
   #calls = 0
   #cancelIdle: (() => void) | undefined
 
   /** The caller must call {@link leave}. A line ignores priorities, so each has its own pool. */
   static enter(settings: Settings, priority = 0): Pool {
-    const key = `${priority} ${settings.key}`, pool = pools.get(key) ?? new Pool(key)
+    const key = `${priority} ${settings.key}`, pool = pools.get(key) ?? new Pool(key, new OldNodes(Boolean(settings.store)))
     if (!pools.has(key)) for (const idle of [...pools.values()].filter(each => each.#calls === 0).slice(0, -maxIdle)) idle.close()
     pools.set(key, pool)
     pool.#cancelIdle?.()
@@ -50,17 +46,22 @@ export class Pool {
     return pool
   }
 
-  private constructor(private readonly key: string) {}
+  private constructor(private readonly key: string, readonly oldNodes: OldNodes) {}
 
   leave(): void {
-    if (--this.#calls === 0) this.#cancelIdle = afterIdle(keepIdle, () => { this.close() })
+    if (--this.#calls === 0) this.#cancelIdle = afterIdle(keepIdle, () => { this.#closeIfUnused() })
+  }
+
+  #closeIfUnused(): void {
+    if (this.sessions.size === 0) this.close()
+    else this.#cancelIdle = afterIdle(keepIdle / 8, () => { this.#closeIfUnused() })
   }
 
   close(): void {
     this.#cancelIdle?.()
     if (pools.get(this.key) === this) pools.delete(this.key)
     this.sockets.clear()
-    for (const shared of this.sessions.values()) void shared.retire()
+    for (const shared of this.sessions.values()) shared.stop()
   }
 
   usable(size: number): SharedSession[] {
@@ -71,14 +72,15 @@ export class Pool {
   sessionOf(settings: Settings, opened: Opened, opening = ''): SharedSession {
     let shared = this.sessions.get(opened.session)
     if (shared) return shared
-    this.sessions.set(opened.session, shared = new SharedSession(settings, this, opened, opening))
+    this.sessions.set(opened.session, shared = new SharedSession(settings, this, opened))
+    for (const offer of this.offers) if (offer.opening === opening) shared.include(offer)
     if (sessions.add(shared).size === 1) process.on('beforeExit', beforeExit)
     this.spendOpening(opening)
     return shared
   }
 
   closed(shared: SharedSession): void {
-    this.sessions.delete(shared.opened.session)
+    if (this.sessions.get(shared.opened.session) === shared) this.sessions.delete(shared.opened.session)
     if (sessions.delete(shared) && sessions.size === 0) process.off('beforeExit', beforeExit)
   }
 
@@ -91,24 +93,5 @@ export class Pool {
     const controller = new AbortController()
     this.opened = controller.signal
     return controller
-  }
-
-  /** The registry cannot tell two calls of one session apart, so those for one scope take turns. The signal announces the turn. */
-  lineUp(scope: string, call: Neighbour): AbortSignal {
-    const line = this.#lines.get(scope) ?? new Map<Neighbour, AbortController>(), turn = line.get(call) ?? new AbortController()
-    this.#lines.set(scope, line.set(call, turn))
-    if (line.size === 1) turn.abort('first')
-    return turn.signal
-  }
-
-  firstInLine(scope: string): Neighbour | undefined {
-    return this.#lines.get(scope)?.keys().next().value
-  }
-
-  leaveLine(scope: string, call: Neighbour): void {
-    const line = this.#lines.get(scope)
-    line?.delete(call)
-    if (line?.size) line.values().next().value?.abort('first')
-    else this.#lines.delete(scope)
   }
 }

@@ -8,6 +8,8 @@ const shippedFile = `${platformPackage}/omnirelay-direct`
 
 export const remedy = `install ${platformPackage} of this package's version, or put omnirelay of that release on the PATH`
 
+let searched: { found: string | undefined, at: number } | undefined
+
 /** Returns the path of the program that serves direct mode. */
 export function findProgram(): string {
   if (process.platform === 'win32') throw new Error('direct mode needs a Unix system; use a cluster, or `omnirelay run`')
@@ -29,8 +31,14 @@ function missing(purpose: string): Error {
     `Otherwise, as after --omit=optional or with node_modules from another platform, ${remedy}`)
 }
 
-/** A bundler leaves `here` undefined, or fixes it to a path on the build machine, so the search also starts at the bundle. */
+// Each call without a client needs the path, and the search costs more than a job.
 function shipped(): string | undefined {
+  if (!searched || performance.now() - searched.at > 1000) searched = { found: search(), at: performance.now() }
+  return searched.found
+}
+
+/** A bundler leaves `here` undefined, or fixes it to a path on the build machine, so the search also starts at the bundle. */
+function search(): string | undefined {
   const bundle = typeof __filename === 'string' ? __filename : undefined
   for (const start of [here, bundle, mainScript()]) {
     // pnpm keeps an indirect dependency where only its dependant finds it.

@@ -1,4 +1,4 @@
-import type { Opened, View } from './api.js'
+import type { Grant, Opened, View } from './api.js'
 import type { Backoff } from './backoff.js'
 import type { Connection } from './connection.js'
 import { isRefused, isUnsupported, messageOf, Refused, Unavailable } from './errors.js'
@@ -10,6 +10,7 @@ import { afterIdle, fromDuration, idle, now, onAbort, settled } from './time.js'
 
 const connectWithin = 100 // a TLS handshake on a busy machine can outlast the keepalive interval of a short TTL
 const warmEvery = 5000
+const viewsAmidTakes = 25 // between two long polls, which would otherwise repeat the answer to every take
 
 /** Renews one session, keeps its lease, and reports its elections. Its calls keep the process alive, and it does not. */
 export class Session {
@@ -55,6 +56,12 @@ export class Session {
     return (isOverdue ? this.#renewed : this.#viewed).signal
   }
 
+  /** Reports the election that a take has won, unless views have passed its revision. */
+  adopt(grant: Grant, revision: number): void {
+    const leadership = this.valid() && this.grants.adopt(grant, revision)
+    if (leadership) this.elected(leadership, this)
+  }
+
   /** Resolves when the elections up to a revision have been reported, or the session has ended. */
   async catchUp(revision: number, nodes: Nodes, giveUp: AbortSignal): Promise<void> {
     await idle(Infinity, this.#viewed.signal, this.ended, giveUp)
@@ -96,7 +103,7 @@ export class Session {
       const sent = now() // send-time
       const { lease, view } = await this.nodes.call<{ lease: string, view?: View }>({
         path: `${this.path}/keepalive`,
-        body: { number: ++this.#number, ...this.#viewRequest() },
+        body: { number: ++this.#number, ...this.#viewRequest(), cursor: Math.max(this.grants.cursor, this.grants.adopted) },
         timeout: Math.min(ttl / 2, longPoll.timeout),
         cancel: [this.ended],
         via,
@@ -186,7 +193,7 @@ export class Session {
   // Keepalives carry views too, so this only makes them arrive sooner, and its failures are harmless.
   async #awaitViews(): Promise<void> {
     // With a short TTL, this call must neither take the keepalives away from their node nor compete with their handshake.
-    for (let fruitless = 0; this.valid();) {
+    for (let fruitless = 0, adopted = 0; this.valid();) {
       const { left } = this.nodes.current, { position } = this.grants, asked = now()
       try {
         const { view } = await this.nodes.call<{ view?: View }>({
@@ -202,6 +209,10 @@ export class Session {
         if (isRefused(error, 'session-ended')) this.fail(error)
         else if (error instanceof Refused) await idle(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
         if (this.#short) await idle(connectWithin, this.ended)
+      }
+      if (adopted !== this.grants.adopted) {
+        adopted = this.grants.adopted
+        await idle(viewsAmidTakes, this.ended)
       }
       fruitless = this.grants.position !== position || now() - asked > 1000 ? 0 : fruitless + 1
       if (fruitless > 1) await idle(Math.min(2 ** fruitless, this.#interval), this.ended)

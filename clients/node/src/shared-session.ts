@@ -1,18 +1,24 @@
-import type { Opened } from './api.js'
+import type { Claim, Opened, Resignation, Result } from './api.js'
+import { cleanUp } from './clean-up.js'
+import { isRefused } from './errors.js'
 import type { Leadership } from './leadership.js'
 import type { Log } from './log.js'
 import { Nodes } from './nodes.js'
-import { Resignations } from './resignations.js'
+import { withoutUnstarted } from './old-nodes.js'
 import { Session } from './session.js'
 import type { Settings } from './settings.js'
 import type { Sockets } from './sockets.js'
-import { afterIdle, now, onAbort, within } from './time.js'
+import { afterIdle, idle, now, onAbort, sleep } from './time.js'
 
 /** How long an unused session or pool stays open. */
 export const keepIdle = 2000
 
+/** The result that gives an attempt back. */
+export const unstarted: Result = { succeeded: false, unstarted: true, error: 'the work was not started' }
+
 const room = 16_000 // bytes; a session may have 256 selectors of 16 KiB in all
-const closeWithin = 5000
+const delaysExit = 5000
+const outlastStore = 3_600_000 // in direct mode, a lease does not run out while the store is down
 
 /** A call's part in a session. */
 export interface Seat {
@@ -22,10 +28,12 @@ export interface Seat {
   size: number
   log: Log
   stands: boolean
-  /** The fencing token of the run that the call has taken. */
-  taken?: number | undefined
-  /** The latest leadership. `won` is aborted with the first. */
-  leadership?: Leadership | undefined
+  /** The fencing token of the call's leadership, or 0. */
+  fence: number
+  /** Whether a run may have begun under that token, but its work has not. */
+  hasRun: boolean
+  /** `won` is aborted when this is set. */
+  leadership?: Leadership
   won: AbortController
 }
 
@@ -34,103 +42,162 @@ export interface Offer {
   scope: string
   size: number
   opening: string
-  sessions: number[]
 }
 
 interface Owner {
   sockets: Sockets
-  offers: Set<Offer>
   closed(shared: SharedSession): void
 }
 
-/** Renews one session for the calls that have seats in it, and gives each the elections for its own scope. */
+/** Renews one session, gives each seat the election for its own scope, releases what no call wants, and closes the session. */
 export class SharedSession {
   readonly session: Session
   readonly #nodes: Nodes
-  readonly #resignations: Resignations
-  readonly #seats = new Set<Seat>()
+  readonly #seats = new Map<string | Seat, Seat>() // by scope, if they have one
+  readonly #offers = new Map<string, Offer>()
   readonly #unclaimed = new Map<string, Leadership>()
-  #retired: boolean
-  #closed: Promise<void> | undefined
+  readonly #closed = new AbortController()
+  #used = 0 // bytes
+  #releases = 0 // in progress
+  #isRetired = false
+  #isStopped: boolean
+  #isClosing = false
+  #exitBy: number | undefined
   #cancelIdle: (() => void) | undefined
 
-  constructor(settings: Settings, private readonly owner: Owner, readonly opened: Opened, readonly opening: string) {
-    const log: Log = message => { for (const each of new Set([...this.#seats].map(seat => seat.log))) each(message) }
+  constructor(private readonly settings: Settings, private readonly owner: Owner, readonly opened: Opened) {
+    const log: Log = message => { for (const each of new Set([...this.#seats.values()].map(seat => seat.log))) each(message) }
     this.#nodes = new Nodes(settings, { steers: owner.sockets, log })
     this.session = new Session(settings, this.#nodes, opened, leadership => { this.#deliver(leadership) })
-    this.#resignations = new Resignations(this.#nodes, this.session)
-    this.#retired = !opened.memberId // a node before 0.6 may report elections only with keepalives
-    onAbort(this.session.ended, () => { queueMicrotask(() => void this.retire()) })
+    this.session.grants.lingers = claim => void this.#release(claim, false)
+    this.#isStopped = !opened.memberId // a node before 0.6 may report elections only with keepalives
+    onAbort(this.session.ended, () => { queueMicrotask(() => { this.stop() }) })
+    this.#stopWhenIdle()
   }
 
-  offers(): Offer[] {
-    return [...this.owner.offers].filter(offer => offer.opening === this.opening || offer.sessions.includes(this.opened.session))
+  get closed(): AbortSignal {
+    return this.#closed.signal
   }
 
   hasRoom(size: number): boolean {
-    const used = [...this.#seats, ...this.offers()].reduce((sum, each) => sum + each.size, 0)
-    return !this.#retired && this.session.valid() && used + size <= room
+    return !this.#isRetired && !this.#isStopped && this.session.valid() && this.#used + size <= room
   }
 
-  /** Whether the session closes as soon as its one seat is removed. */
-  get isEnding(): boolean {
-    return this.#retired && this.#seats.size === 1 && this.offers().length === 0
+  /** Returns the id of the session, for a take that may use it. */
+  include(offer: Offer): number {
+    if (!this.#offers.has(offer.scope)) this.#used += offer.size
+    this.#offers.set(offer.scope, offer)
+    return this.opened.session
+  }
+
+  exclude(offer: Offer, inDoubt: boolean): void {
+    if (!this.#offers.delete(offer.scope)) return
+    this.#used -= offer.size
+    if (inDoubt) this.retire()
+    this.#review(offer.scope)
   }
 
   add(seat: Seat): void {
-    this.#cancelIdle?.()
-    this.#seats.add(seat)
+    this.#seats.set(seat.scope || seat, seat)
+    this.#used += seat.size
     const early = this.#unclaimed.get(seat.scope)
     if (early && this.#unclaimed.delete(seat.scope)) this.#deliver(early)
   }
 
-  remove(seat: Seat, giveUp?: AbortSignal): Promise<void> {
-    this.#seats.delete(seat)
-    if (seat.leadership) this.#unclaimed.set(seat.scope, seat.leadership)
-    if (this.#seats.size === 0) this.#cancelIdle = afterIdle(keepIdle, () => void this.retire())
-    return this.review(giveUp)
+  /** `releasedAt` is the revision of the seat's resignation, if a node has confirmed one. */
+  remove(seat: Seat, releasedAt: number | undefined): void {
+    const claim = { scope: seat.scope, fenceToken: seat.fence }
+    this.#seats.delete(seat.scope || seat)
+    this.#used -= seat.size
+    if (seat.fence && releasedAt === undefined) void this.#release(claim, seat.hasRun)
+    else if (seat.fence) this.session.grants.spend(claim, releasedAt ?? 0)
+    this.#stopWhenIdle()
+    this.#review(seat.scope)
   }
 
-  /** Takes no new calls, and closes the session after the last one. */
-  retire(): Promise<void> {
-    this.#retired = true
-    return this.review()
+  /** Takes no new calls, because a request without an answer may still win a scope. Views will show that. */
+  retire(): void {
+    this.#isRetired = true
+    this.#stopWhenIdle()
   }
 
-  /** Releases the scopes that were won for calls that have left, and closes the session if that is due. It never rejects. */
-  async review(giveUp?: AbortSignal): Promise<void> {
-    for (const [scope, leadership] of this.#unclaimed) {
-      if (this.offers().some(offer => offer.scope === scope)) continue
-      this.#unclaimed.delete(scope)
-      this.#retired = true // a candidacy may be left too, so the session must rest from the scope
-      this.#resignations.resign(leadership, true)
+  /** Takes no new calls, and closes the session right after the last one. */
+  stop(): void {
+    this.#isStopped = true
+    this.#review('')
+  }
+
+  /** Keeps the process alive while a session without calls closes, but only for a few seconds in all. */
+  async awaitClose(): Promise<void> {
+    this.stop()
+    if (this.#seats.size + this.#offers.size > 0) return
+    const left = (this.#exitBy ??= now() + Math.min(this.session.ttl, delaysExit)) - now()
+    if (left > 0) await sleep(left, this.#closed.signal)
+  }
+
+  async command<T>(nodes: Nodes, verb: string, body: object, giveUp: AbortSignal, optional?: string[]): Promise<T> {
+    try {
+      return await nodes.command<T>(`${this.session.path}/${verb}`, body, giveUp, optional)
+    } catch (error) {
+      if (isRefused(error, 'session-ended') || ['stand', 'resign'].includes(verb) && isRefused(error, 'not-found')) this.session.fail(error)
+      throw error
     }
-    if (!this.#retired || this.#seats.size > 0 || this.offers().length > 0) return
-    await (this.#closed ??= giveUp ? this.#close(giveUp) : within(this.patience, signal => this.#close(signal)))
   }
 
-  /** How long to try to release something. If no node confirms that, the session expires. */
-  get patience(): number {
-    return Math.min(this.session.valid() ? this.session.ttl : this.session.expiry - now(), closeWithin)
+  /** Resolves to the revision of the resignation. */
+  async resign(nodes: Nodes, request: Resignation, giveUp: AbortSignal): Promise<number> {
+    const send = (body: Resignation): Promise<{ revision: number }> => this.command(nodes, 'resign', body, giveUp)
+    return (await send(request).catch((error: unknown) => send(withoutUnstarted(request, error)))).revision
   }
 
-  async #close(giveUp: AbortSignal): Promise<void> {
+  #stopWhenIdle(): void {
+    const stop = (): void => { if (this.#seats.size === 0) this.stop() }, { session } = this
+    if (this.#seats.size > 0) return
     this.#cancelIdle?.()
-    this.session.end('the scope was released')
-    await this.#nodes.command(`${this.session.path}/close`, {}, giveUp).catch(() => undefined)
-    this.#nodes.close()
-    this.owner.closed(this)
+    this.#cancelIdle = afterIdle(keepIdle, this.#isRetired ? () => void idle(Infinity, session.ready, session.ended).then(stop) : stop)
   }
 
   #deliver(leadership: Leadership): void {
-    const { scope } = leadership.token, seat = [...this.#seats].find(each => each.scope === scope)
-    leadership.log = seat?.log ?? (() => undefined)
-    if (seat) {
+    const { scope, fenceToken } = leadership.token, seat = this.#seats.get(scope)
+    if (seat && (seat.fence ||= fenceToken) === fenceToken) {
+      leadership.log = seat.log
       seat.leadership = leadership
-      seat.won.abort(leadership)
+      seat.won.abort('elected')
     } else {
+      leadership.log = () => undefined
       this.#unclaimed.set(scope, leadership)
-      void this.review()
+      this.#review(scope)
     }
+  }
+
+  // Releases a scope that was won for a call that has left, and closes the session if that is due.
+  #review(scope: string): void {
+    const unwanted = !this.#seats.has(scope) && !this.#offers.has(scope) && this.#unclaimed.get(scope)
+    if (unwanted && this.#unclaimed.delete(scope)) void this.#release(unwanted.claim, this.#isRetired)
+    if (!this.#isStopped || this.#seats.size > 0) return
+    if (!this.#isClosing && (this.#offers.size + this.#releases === 0 || this.session.ended.aborted)) void this.#close()
+    if (this.#closed.signal.aborted && this.#offers.size === 0) this.owner.closed(this) // their answers must not make it look new
+  }
+
+  async #release(claim: Claim, isUnused: boolean): Promise<void> {
+    const { grants, ended } = this.session, rests = this.#isRetired ? [claim.scope] : [] // a candidacy may be left too
+    const request = { rests, ...isUnused ? { finished: [{ ...claim, ...unstarted }] } : { givenUp: [claim] } }
+    const nodes = new Nodes(this.settings, { uses: this.owner.sockets, log: () => undefined })
+    this.#releases++
+    grants.spend(claim, Infinity)
+    grants.spend(claim, await this.resign(nodes, request, ended).catch(() => grants.cursor + 1))
+    this.#releases--
+    this.#review('')
+  }
+
+  async #close(): Promise<void> {
+    const { session } = this, patience = this.settings.store ? outlastStore : Math.max(session.ttl, 1000)
+    this.#isClosing = true
+    this.#cancelIdle?.()
+    session.end('the scope was released')
+    await cleanUp(patience, giveUp => this.#nodes.command(`${session.path}/close`, {}, giveUp)).catch(() => undefined) // it then expires
+    this.#nodes.close()
+    this.#closed.abort('closed')
+    this.#review('')
   }
 }

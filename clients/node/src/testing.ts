@@ -1,9 +1,10 @@
 // The calls that tests need.
 import { closeChildren } from './child.js'
+import { endCleanUps } from './clean-up.js'
 import { LeadershipError } from './errors.js'
 import { working } from './lease.js'
 import { closePools } from './pool.js'
-import { onAbort, settled, sleep } from './time.js'
+import { now, onAbort, settled, sleep } from './time.js'
 
 const stopWithin = 5000
 
@@ -29,8 +30,10 @@ export async function closable<T>(signal: AbortSignal | undefined, call: (signal
  */
 export async function close(): Promise<void> {
   for (const stop of calls.keys()) stop.abort(new LeadershipError('close() was called'))
-  await sleep(stopWithin, settled(Promise.allSettled(calls.values())))
+  const end = now() + stopWithin
+  for (let round = 0; round < 2; round++) await sleep(end - now(), settled(Promise.allSettled(calls.values()))) // then their releases
   await closePools()
+  endCleanUps()
   await closeChildren()
 }
 

@@ -1,4 +1,4 @@
-import { now, sleep } from './time.js'
+import { idle, now } from './time.js'
 
 const maxRequests = 16
 const patience = 5000, checkEvery = 100
@@ -19,7 +19,7 @@ export class Throttle {
     }
     const turn = new AbortController()
     this.#waiting.add(turn)
-    await sleep(patience, turn.signal, ...cancel)
+    await idle(patience, turn.signal, ...cancel)
     return !this.#waiting.delete(turn)
   }
 
@@ -32,6 +32,6 @@ export class Throttle {
   /** Delays a long poll while requests wait in line. It must not take a place, and its call may end before it is needed. */
   async giveWay(cancel: (AbortSignal | undefined)[]): Promise<void> {
     const end = now() + patience
-    while (this.#waiting.size > 0 && now() < end && !cancel.some(signal => signal?.aborted)) await sleep(checkEvery, ...cancel)
+    while (this.#waiting.size > 0 && now() < end && !cancel.some(signal => signal?.aborted)) await idle(checkEvery, ...cancel)
   }
 }

@@ -18,6 +18,7 @@ export function now(): number {
 
 /** Calls `expired` after a time of any length, and returns a function that cancels the timer. */
 export function after(ms: number, expired: () => void, keepsAlive = true): () => void {
+  if (ms === Infinity && !keepsAlive) return () => undefined
   let timer: NodeJS.Timeout
   const arm = (left: number): void => {
     timer = left > longestTimer ? setTimeout(arm, longestTimer, left - longestTimer) : setTimeout(expired, Math.max(left, 0))
@@ -59,6 +60,7 @@ export function idle(ms: number, ...signals: (AbortSignal | undefined)[]): Promi
 }
 
 async function wait(ms: number, signals: (AbortSignal | undefined)[], keepsAlive: boolean): Promise<void> {
+  if (signals.some(signal => signal?.aborted)) return
   let cancels: (() => void)[] = []
   await new Promise<void>(resolve => {
     cancels = [after(ms, resolve, keepsAlive), ...signals.map(signal => onAbort(signal, resolve))]
@@ -83,6 +85,12 @@ export async function within<T>(ms: number, use: (signal: AbortSignal) => Promis
   } finally {
     cancel()
   }
+}
+
+/** Calls `use` with a signal that is aborted together with the first of several. */
+export function untilAny<T>(signals: AbortSignal[], use: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const controller = new AbortController(), cancels = signals.map(signal => onAbort(signal, () => { controller.abort(signal.reason) }))
+  return use(controller.signal).finally(() => { for (const cancel of cancels) cancel() })
 }
 
 export function jitter(ms: number): number {

@@ -1,23 +1,22 @@
 // The child process of direct mode.
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
 import { it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
 import { lead, leader, once, Refused, run } from '@omnirelay/leadership'
 import { api } from './cluster.mjs'
 import { startPostgres } from './store.mjs'
 import { printed, start, ttl, until } from './support.mjs'
 
-// Returns the state, the parent and the further fields of a process, or nothing if it has ended.
-function statusOf(pid) {
-  try {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /s, '').split(' ')
-    return fields[0] === 'Z' ? undefined : fields
-  } catch {
-    return undefined
-  }
+// Returns the processes that have not ended.
+function processes() {
+  return execFileSync('ps', ['-Aww', '-o', 'pid=', '-o', 'ppid=', '-o', 'state=', '-o', 'command='], { encoding: 'utf8' })
+    .trim().split('\n').map(line => line.trim().split(/\s+/)).filter(fields => !fields[2]?.startsWith('Z'))
+    .map(([pid, parent, , ...command]) => ({ pid: Number(pid), parent: Number(parent), command: command.join(' ') }))
 }
 
-const childrenOf = ({ pid }) => readdirSync('/proc').map(Number).filter(other => other && Number(statusOf(other)?.[1]) === pid)
+const statusOf = pid => processes().find(each => each.pid === pid)
+const childrenOf = ({ pid }) => processes().filter(each => each.parent === pid).map(each => each.pid)
 
 function application(t, source, env = {}, type = 'module') {
   const app = start(process.execPath, [`--input-type=${type}`, '-e', source], { env: { ...process.env, ...env } })
@@ -57,12 +56,46 @@ export default function () {
     await application(t, source, { DATABASE_URL: process.env.OMNIRELAY_STORE, OMNIRELAY_STORE: '' }).line('backed up')
   })
 
+  it('a job that fails in an outage neither blocks its retry nor keeps its process alive', async t => {
+    const postgres = await startPostgres(), failing = (scope, then) => application(t, `
+      import { once } from '@omnirelay/leadership'
+      const input = () => new Promise(resolve => process.stdin.once('data', resolve))
+      await once('${scope}', 'k', async () => { console.log('begun'); throw await input() }).catch(() => console.log('failed'))
+      ${then}
+      process.stdin.destroy()`, { OMNIRELAY_STORE: postgres.url })
+    const retries = failing('retries', `await input(); await once('retries', 'k', () => console.log('repeated'))`)
+    const exits = failing('exits', '')
+    for (const app of [retries, exits]) await app.line('begun')
+    await postgres.restart(async () => {
+      for (const app of [retries, exits]) app.stdin.write('\n')
+      await retries.line('failed')
+      await Promise.all([until('the exit', () => exits.exitCode === 0), delay(13_000)]) // the outage outlasts several requests
+    })
+    retries.stdin.write('\n')
+    await retries.line('repeated')
+  })
+
+  it('a job that starts in an outage beside a lock keeps its one attempt', async t => {
+    const postgres = await startPostgres(), app = application(t, `
+      import { lead, once } from '@omnirelay/leadership'
+      await lead('beside', async lease => {
+        console.log('locked')
+        await new Promise(resolve => process.stdin.once('data', resolve))
+        void once('single', 'k', () => console.log('ran'), { ttl: 4000, attempts: 1 })
+        await lease.sleep()
+        console.log('lapsed')
+      })`, { OMNIRELAY_STORE: postgres.url })
+    await app.line('locked')
+    await postgres.restart(() => app.stdin.write('\n') && app.line('lapsed'))
+    await app.line('ran')
+  })
+
   it('has one bundled child, which reports a crash and exits', async t => {
     const app = application(t, leading('child/crash'), { PATH: '', TMPDIR: '/nonexistent' })
     await app.line('leading')
     const [child, ...others] = childrenOf(app)
     assert.deepEqual(others, [])
-    assert.match(readFileSync(`/proc/${child}/cmdline`, 'utf8').replaceAll('\0', ' '), /\/omnirelay-direct serve-package stream-1 $/)
+    assert.match(statusOf(child).command, /\/omnirelay-direct serve-package stream-1$/)
     app.kill('SIGKILL')
     await reported('child/crash')
     await until('the end of the child', () => !statusOf(child))
@@ -123,7 +156,7 @@ export default function () {
 
   it('gives a caller that must not wait an error at the limit of sessions', async () => {
     const options = { store: 'memory://full', ttl, wait: false, log() {} }, refused = { name: 'GaveUp', message: /limit/ }
-    const fill = n => n > 0 ? lead(`held/${n}`, () => fill(n - 1), { ...options, weight: n }) : Promise.all([
+    const fill = n => n > 0 ? lead(`held/${n}`, () => fill(n - 1), { ...options, process: `p${n}` }) : Promise.all([
       assert.rejects(lead('free/lock', () => {}, options), refused), assert.rejects(once('free/job', 'k', () => {}, options), refused),
     ])
     await fill(100)

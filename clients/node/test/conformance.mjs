@@ -1,6 +1,6 @@
 // The member that `omnirelay conform` tests.
 import { createInterface } from 'node:readline'
-import { once, run } from '@omnirelay/leadership'
+import { Busy, GaveUp, lead, once, run } from '@omnirelay/leadership'
 
 let current, finish
 
@@ -21,4 +21,6 @@ const work = lease => new Promise(resolve => {
 
 const { CONFORM_SCOPE: scope, CONFORM_KEY: key, CONFORM_STORE: store, CONFORM_TTL_MS: ttl } = process.env
 const options = { store, ttl: Number(ttl), grace: 3_600_000 }
-await (key ? once(scope, key, work, options).catch(console.error) : run(scope, work, options))
+const sayBusy = error => console.log(error instanceof Busy || error instanceof GaveUp ? 'busy' : error)
+if (process.env.CONFORM_TRY) await lead(scope, work, { ...options, wait: false }).catch(sayBusy)
+else await (key ? once(scope, key, work, options).catch(console.error) : run(scope, work, options))

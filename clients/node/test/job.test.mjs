@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream'
 import { it } from 'node:test'
 import * as leadership from '@omnirelay/leadership'
 import { api, candidates, lastRun, proxy } from './cluster.mjs'
-import { deferred, direct, needsNodes, script, start, ttl, until } from './support.mjs'
+import { deferred, needsNodes, script, start, ttl, until } from './support.mjs'
 
 const { once, oncePer } = leadership
 const never = () => assert.fail('the work must not run')
@@ -68,14 +68,14 @@ export default function () {
     stop.abort()
     await assert.rejects(call, { name: 'GaveUp' })
     await assert.rejects(once(scope, 'k', never, { ttl, signal: stop.signal }), { name: 'GaveUp' })
-    await candidates(scope, direct ? 0 : 1)
+    await candidates(scope, 0)
     await finish()
   })
 
   it('waiters leave together, without a keepalive or an election', async () => {
     const scope = 'job/waiters', finish = await begin(scope, 'other')
     const waiters = await Promise.all(Array.from({ length: 5 }, () => waiting(scope)))
-    await candidates(scope, direct ? 0 : 1) // the calls of one process share a candidacy
+    await candidates(scope, 0) // they wait in line, behind a run that was taken
     await api('jobs/complete', { scope, key: 'k' })
     assert.deepEqual(await Promise.all(waiters.map(({ call }) => call)), Array(5).fill({ ran: false }))
     await finish()

@@ -186,7 +186,7 @@ export default function () {
   })
 
   it('names the cordon that keeps a free scope from a try-lock or a timed wait', async t => {
-    const options = { ttl, process: 'cordoned' }, named = { name: 'GaveUp', message: /process cordoned or its member \S+ is cordoned/ }
+    const options = { ttl, process: 'cordoned' }, named = { name: 'GaveUp', message: /\/cordoned is cordoned/ }
     await campaign(t, 'cordon/held', options).leads('cordon/held')
     await api('processes/cordoned/cordon', {})
     await assert.rejects(lead('cordon/free', never, { ...options, wait: false }), named)
@@ -196,10 +196,10 @@ export default function () {
     const zoned = { ttl, process: 'zoned', labels: { zone: 'drained' } }
     await campaign(t, 'cordon/zone', zoned).leads('cordon/zone')
     await api('zones/drain', { zone: 'drained' })
-    await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone of the process zoned/ })
+    await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone.\S+ is cordoned/ })
     await api('scopes/cordon', { scopes: ['cordon/free'] })
     await assert.rejects(lead('cordon/free', never, { ttl, wait: false }),
-      { name: 'GaveUp', message: /the scope cordon\/free is cordoned/ })
+      { name: 'GaveUp', message: /has cordoned the scope/ })
   })
 
   it('refuses bad input at once', needsNodes, async () => {

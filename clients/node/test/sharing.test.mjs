@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { lead, leader, once, run } from '@omnirelay/leadership'
 import { api, lastRun, proxy } from './cluster.mjs'
-import { deferred, direct, needsNodes, script, ttl, until } from './support.mjs'
+import { deferred, needsNodes, script, ttl, until } from './support.mjs'
 
 const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
 const [{ Nodes }, { Unavailable }] = await Promise.all(['nodes.js', 'errors.js'].map(internal))
@@ -15,7 +15,7 @@ const spies = new Map(), { command } = Nodes.prototype
 
 Nodes.prototype.command = function (path, ...rest) {
   const send = () => command.call(this, path, ...rest)
-  return spies.get(this.settings.process)?.(path.split('/').at(-1), send) ?? send()
+  return spies.get(this.settings.process)?.(path.split('/').at(-1), send, rest[0], this) ?? send()
 }
 
 const never = () => assert.fail('the work must not run')
@@ -34,12 +34,34 @@ export default function () {
     await until('the end of the session', async () => (await sessionsOf('together')).length === 0)
   })
 
-  it('a warm job neither opens nor closes a session', () => lead('warm/lock', async () => {
+  it('a free job or lock takes two requests', () => lead('warm/other', async () => {
     const verbs = []
-    spies.set('warm', verb => void verbs.push(verb))
-    await once('warm/job', 'k', () => {}, { ttl, process: 'warm' })
-    assert.deepEqual(verbs, direct ? ['take', 'resign'] : ['take', 'stand', 'begin', 'withdraw', 'resign'])
+    spies.set('warm', (verb, _, body) => { if (body.selector?.id !== 'warm/other') verbs.push(verb) })
+    await once('warm/job', 'k', () => {}, { ttl, process: 'warm', attempts: 1 })
+    await lead('warm/lock', () => {}, { ttl, process: 'warm' })
+    assert.deepEqual(verbs, ['take', 'resign', 'take', 'resign'])
   }, { ttl, process: 'warm' }))
+
+  it('a lock that is held for long campaigns', async () => {
+    const stands = async () => (await sessionsOf('long')).some(session => session.stands.length > 0)
+    await lead('long', () => until('a candidacy', stands), { ttl, process: 'long' })
+    assert.equal(await stands(), false)
+  })
+
+  it('a cancelled call does not wait for its release', async () => {
+    const stop = new AbortController(), returned = deferred(), options = { ttl, process: 'hanging' }
+    spies.set('hanging', (verb, send) => verb === 'resign' ? returned.promise.then(send) : undefined)
+    await lead('hanging', () => stop.abort(), { ...options, signal: stop.signal })
+    assert.ok(await leader('hanging'))
+    returned.resolve()
+    await lead('hanging', () => {}, { ...options, wait: false })
+  })
+
+  it('the calls for a scope get it in the order of their arrival', async () => {
+    const order = [], call = n => lead('order', () => order.push(n), { ttl })
+    await many(4, n => call(n).then(() => call(n)))
+    assert.deepEqual(order, [0, 1, 2, 3, 0, 1, 2, 3])
+  })
 
   it('later calls use the connections of earlier ones', needsNodes, async t => {
     const route = await proxy(t), options = { ttl, ...route.options }
@@ -71,15 +93,17 @@ export default function () {
   it('a scope that was won for a call that has left is released', async () => {
     const options = { ttl, process: 'left' }, stop = new AbortController()
     await lead('left/other', async other => {
-      spies.set('left', async (verb, send) => {
-        const answer = verb === 'withdraw' ? { revision: 0 } : await send()
-        if (verb !== 'stand' && answer.next !== 'run') return answer
+      spies.set('left', async (verb, send, _, nodes) => {
+        const answer = await send()
+        if (answer.next !== 'run') return answer
+        nodes.inDoubt = true
         stop.abort()
         throw new Unavailable()
       })
       await assert.rejects(once('left', 'k', never, { ...options, signal: stop.signal }), { name: 'GaveUp' })
       spies.delete('left')
       assert.ok(await lead('left', ({ term }) => term > 1 && other.held(), { ...options, timeout: 90_000 }))
+      assert.equal((await once('left', 'k', () => {}, { ...options, attempts: 1 })).ran, true)
     }, options)
   })
 

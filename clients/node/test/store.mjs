@@ -20,9 +20,10 @@ export async function startPostgres() {
   await serve()
   return {
     url: `postgres://test@/postgres?host=${cwd}`,
-    async restart() {
+    async restart(meanwhile) {
       server.kill()
       await server.exited
+      await meanwhile?.()
       await serve()
     },
   }

@@ -1,10 +1,9 @@
 // What a job does when its wait ends, or its run is lost, while a take is pending.
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { setTimeout as delay } from 'node:timers/promises'
 import { lead, once } from '@omnirelay/leadership'
-import { api, candidates, lastRun } from './cluster.mjs'
-import { direct, script, ttl, until } from './support.mjs'
+import { api, candidates } from './cluster.mjs'
+import { deferred, direct, script, ttl, until } from './support.mjs'
 
 const { Nodes } = await import(new URL('nodes.js', import.meta.resolve('@omnirelay/leadership')))
 
@@ -18,31 +17,27 @@ Nodes.prototype.call = async function (attempt) {
 }
 
 export default function () {
-  for (const attempts of [undefined, 1]) { // on a cluster, a limit makes the caller campaign
-    it(`a timeout keeps a run that has begun, with attempts ${attempts}`, async () => {
-      const scope = `take/timeout/${attempts}`
-      await lastRun(scope) // in direct mode, this starts the copy
-      let outcome
-      for (let timeout = 500; !outcome; timeout *= 2) { // on a slow machine, the timeout can pass before the run begins
-        const passed = delay(timeout + 100)
-        beforeTheAnswer.set(scope, () => passed)
-        outcome = await once(scope, 'k', () => beforeTheAnswer.has(scope), { ttl, timeout, attempts })
-          .catch(error => { if (error.name !== 'GaveUp' || !beforeTheAnswer.has(scope)) throw error })
-      }
-      assert.deepEqual(outcome, { ran: true, result: false })
-    })
-  }
+  it('a timeout does not wait for an answer, and keeps the attempt', async () => {
+    const scope = 'take/timeout', returned = deferred()
+    beforeTheAnswer.set(scope, () => returned.promise)
+    for (let timeout = 500; beforeTheAnswer.has(scope); timeout *= 2) { // on a slow machine, it can pass before the run begins
+      await assert.rejects(once(scope, 'k', () => assert.fail('it ran'), { ttl, timeout, attempts: 1 }), { name: 'GaveUp' })
+    }
+    returned.resolve()
+    assert.deepEqual(await once(scope, 'k', lease => lease.attempt, { ttl, attempts: 1 }), { ran: true, result: 1 })
+  })
 
-  it('a caller that stops releases the run', async () => {
-    const stop = new AbortController()
-    beforeTheAnswer.set('take/stop', () => stop.abort())
+  it('a caller that stops does not wait for its answer, and keeps the attempt', async () => {
+    const stop = new AbortController(), returned = deferred()
+    beforeTheAnswer.set('take/stop', () => stop.abort() ?? returned.promise)
     await assert.rejects(once('take/stop', 'k', () => assert.fail('it ran'), { ttl, signal: stop.signal }), { name: 'GaveUp' })
-    assert.equal((await lastRun('take/stop')).result, 'interrupted')
+    returned.resolve()
+    assert.equal((await once('take/stop', 'k', () => {}, { ttl, attempts: 1 })).ran, true)
   })
 
   it('a lost session is followed by another take', async () => {
     beforeTheAnswer.set('take/lost', ({ session }, nodes) => nodes.command(`/control/sessions/${session.session}/close`, {}))
-    assert.deepEqual(await once('take/lost', 'k', lease => lease.attempt, { ttl, process: 'lost' }), { ran: true, result: 2 })
+    assert.deepEqual(await once('take/lost', 'k', lease => lease.attempt, { ttl, process: 'lost' }), { ran: true, result: 1 })
   })
 
   it('a waiter says what it waits for on standard error', async () => {

@@ -55,6 +55,13 @@ if key := os.environ.get("CONFORM_KEY"):
     except leadership.LeadershipError as error:
         print(error, file=sys.stderr)
     threading.Event().wait()
+elif os.environ.get("CONFORM_TRY"):
+    try:
+        with leadership.lead(scope, wait=False, **options) as held:
+            work(held)
+    except (leadership.Busy, leadership.GaveUp):
+        say("busy")
+    threading.Event().wait()
 elif sys.argv[1:] == ["asyncio"]:
     asyncio.run(aio.run(scope, work_async, **options))
 else:

@@ -1,9 +1,12 @@
 """The child process of direct mode. ci/clients-python runs this file only in that mode."""
 
+import _socket
 import os
 import pathlib
 import secrets
 import signal
+import socket
+import subprocess
 import sys
 from typing import Any
 from unittest import mock
@@ -11,7 +14,7 @@ from unittest import mock
 import leadership
 from leadership import _child, _clock
 
-from .support import LONG_TTL, ClusterCase, Program, printed, until
+from .support import LONG_TTL, PATIENCE, ClusterCase, Program, background, printed, until
 from .test_greenlets import PATCHES
 from .test_run import LEADER
 
@@ -19,20 +22,14 @@ RUN = LEADER + "leadership.run(scope, work, ttl=60)"
 
 
 def children_of(pid: int) -> list[int]:
-    found = []
-    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
-        if (fields := status_of(int(stat.parent.name))) and int(fields[1]) == pid:
-            found.append(int(stat.parent.name))
-    return found
+    return [child for child, parent in parents().items() if parent == pid]
 
 
-def status_of(pid: int) -> list[str]:
-    """Return the state, the parent and the further fields of a process, or nothing if it has ended."""
-    try:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    except OSError:
-        return []
-    return [] if fields[:1] == ["Z"] else fields
+def parents() -> dict[int, int]:
+    """Return the parent of each process that has not ended."""
+    with subprocess.Popen(["ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "state="], stdout=subprocess.PIPE, text=True) as ps:
+        rows = [line.split() for line in ps.communicate()[0].splitlines()]
+    return {int(pid): int(parent) for pid, parent, state in rows if int(pid) != ps.pid and not state.startswith("Z")}
 
 
 class ChildTest(ClusterCase):
@@ -72,13 +69,30 @@ leadership.run(scope, work, store=store, ttl=60)
         print(password, file=program.process.stdin, flush=True)
         program.expect("leading")
         (child,) = children_of(program.process.pid)
-        for name in "cmdline", "environ":
-            self.assertNotIn(password.encode(), pathlib.Path(f"/proc/{child}/{name}").read_bytes())
-        self.assertEqual(listening_sockets(child), [])
-        self.assertNotEqual(listening_sockets(self.cluster.process.pid), [])
+        if sys.platform == "linux":
+            for name in "cmdline", "environ":
+                self.assertNotIn(password.encode(), pathlib.Path(f"/proc/{child}/{name}").read_bytes())
+            self.assertEqual(listening_sockets(child), [])
+            self.assertNotEqual(listening_sockets(self.cluster.process.pid), [])
         program.kill()
         until(lambda: "process-exited" in self.reasons(), "the report")
-        until(lambda: not status_of(child), "the end of the child")
+        until(lambda: child not in parents(), "the end of the child")
+
+    def test_a_passed_socket_stays_open_until_the_child_has_answered_on_it(self) -> None:
+        near, far = map(self.enterContext, socket.socketpair())
+        child, program = _child._Child(None), _child.find_program()
+        self.addCleanup(child.close)
+        child.connect(program, PATIENCE).close()
+        os.kill(child._pid, signal.SIGSTOP)
+        os.waitpid(child._pid, os.WUNTRACED)
+        try:
+            with mock.patch("leadership._child._socket", wraps=_socket, socketpair=lambda: (near, far)):
+                connecting = background(lambda: child.connect(program, PATIENCE))
+                self.assertRaises(TimeoutError, connecting.result, 0.2)
+                self.assertTrue(far.recv(1, socket.MSG_PEEK))
+        finally:
+            os.kill(child._pid, signal.SIGCONT)
+        self.assertEqual((connecting.result(PATIENCE), far.fileno()), (near, -1))
 
     def test_a_killed_child_is_replaced_and_the_work_stops_before_it_starts_again(self) -> None:
         program, child = self.leading(LEADER + "leadership.run(scope, work, ttl=10)")

@@ -74,7 +74,8 @@ class TestingTest(ClusterCase):
 
     def test_a_caller_that_must_not_wait_gets_an_error_at_the_limit_of_sessions(self) -> None:
         with contextlib.closing(Nodes(Store("memory://a", MEMORY), PATIENCE)) as nodes:
-            for _ in range(100):
-                nodes.command("/control/sessions", {"ttl": "60s"}, lambda: False)
+            for n in range(100):
+                request = {"ttl": "60s", "process": f"p{n}", "stands": [{"selector": {"id": "held"}}]}
+                nodes.command("/control/sessions", request, lambda: False)
         self.assertRaisesRegex(leadership.GaveUp, "limit", leadership.lead("free", wait=False, **MEMORY).__enter__)
         self.assertRaisesRegex(leadership.GaveUp, "limit", leadership.once, "free", "k", id, wait=False, **MEMORY)

@@ -26,14 +26,18 @@ import time
 import unittest
 import urllib.parse
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
+from unittest import mock
 
 import leadership
+from leadership._link import Link
 from leadership._nodes import Nodes, Unavailable
+from leadership._options import Json
 from leadership._store import Store
 
 T = TypeVar("T")
+Send = Callable[[], Awaitable[Json]]
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PATIENCE = 60  # seconds for any one step
@@ -65,6 +69,16 @@ def background(function: Callable[[], T]) -> "concurrent.futures.Future[T]":
 
     threading.Thread(target=run, daemon=True).start()
     return future
+
+
+def intercepting(instead: Callable[[str, Json, Send], Awaitable[Json]]) -> contextlib.AbstractContextManager[object]:
+    """Pass each request of jobs and locks to a coroutine in their loop, with the last word of its path and a way to send it."""
+    real = Link.send
+
+    async def send(link: Link, path: str, body: Json | None, *rest: Any) -> Json:
+        return await instead(path.rpartition("/")[2], body or {}, lambda: real(link, path, body, *rest))
+
+    return mock.patch.object(Link, "send", send)
 
 
 def printed(page: str, containing: str) -> str:

@@ -44,14 +44,14 @@ class RunTest(ClusterCase):
 
         self.campaign(self.scope + "/held", process="barred").get(timeout=PATIENCE)
         self.cluster.call("processes/barred/cordon", {})
-        self.assertRegex(outcome(wait=False), r"process barred or its member \S+ is cordoned")
+        self.assertRegex(outcome(wait=False), "/barred is cordoned")
         until(lambda: "is cordoned" in outcome(timeout=0.3), "a timeout that names the cordon")
         self.campaign(self.scope + "/zone", labels={"zone": "barred"}).get(timeout=PATIENCE)
         self.cluster.call("zones/drain", {"zone": "barred"})
         self.cluster.call("processes/barred/uncordon", {})
-        self.assertIn("the zone of the process barred", outcome(wait=False, labels={"zone": "barred"}))
+        self.assertRegex(outcome(wait=False, labels={"zone": "barred"}), "zone.barred is cordoned")
         self.cluster.call("scopes/cordon", {"scopes": [self.scope]})
-        self.assertIn(f"the scope {self.scope} is cordoned", outcome(wait=False))
+        self.assertIn("has cordoned the scope", outcome(wait=False))
 
     def test_a_handover_needs_no_keepalive_and_leaves_other_scopes_alone(self) -> None:
         first = self.campaign([self.scope, self.scope + "/other"], process="first")

@@ -12,10 +12,11 @@ from unittest import mock
 
 import leadership
 from leadership import aio
-from leadership._nodes import Nodes, Unavailable
+from leadership._loop import until as wait_in_loop
+from leadership._nodes import Unavailable
 from leadership._options import Json
 
-from .support import DIRECT, LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
+from .support import LONG_TTL, PATIENCE, ClusterCase, Send, background, intercepting, needs_nodes, until
 
 
 class SharingCase(ClusterCase):
@@ -40,13 +41,16 @@ class SharingTest(SharingCase):
         self.assertEqual(seen, [1])
         until(lambda: not self.sessions(), "the end of the session")
 
-    def test_a_warm_job_neither_opens_nor_closes_a_session(self) -> None:
-        with self.lock("/warm"), mock.patch.object(Nodes, "command", autospec=True, side_effect=Nodes.command) as command:
-            leadership.once(self.scope, "k", bool, **self.options)
-            own = f"/{self.sessions()[0]['id']}/"
-        paths = [call.args[1] for call in command.call_args_list]
-        verbs = [path.rpartition("/")[2] for path in paths if own in path or not path.endswith("/close")]
-        self.assertEqual(verbs, ["take", "resign"] if DIRECT else ["take", "stand", "begin", "withdraw", "resign"])
+    def test_a_free_job_or_lock_takes_two_requests(self) -> None:
+        verbs: list[str] = []
+
+        async def note(verb: str, body: Json, send: Send) -> Json:
+            verbs.extend([verb] if self.scope in str(body) else [])
+            return await send()
+
+        with mock.patch("leadership._errand._STAND_AFTER", PATIENCE), intercepting(note), self.lock("/warm"):
+            leadership.once(self.scope, "k", bool, attempts=1, **self.options)
+        self.assertEqual(verbs, ["take", "take", "resign", "resign"])
 
     @needs_nodes
     def test_later_calls_use_the_connections_of_earlier_ones(self) -> None:
@@ -99,22 +103,22 @@ class SharingTest(SharingCase):
                 self.assertEqual(len(self.sessions()), 1)
 
     def test_a_scope_that_was_won_for_a_call_that_has_left_is_released(self) -> None:
-        real = Nodes.post
-
-        def post(nodes: Nodes, path: str, body: Json, wait: float = 0) -> Json:
-            if path.endswith("/stand"):
+        async def lose_the_answer(verb: str, body: Json, send: Send) -> Json:
+            answer = await send()
+            if answer.get("next") == "run":
                 self.stop.set()
-            answer = {} if path.endswith("/withdraw") else real(nodes, path, body, wait)
-            if path.endswith("/stand") or answer.get("next") == "run":
-                self.stop.set()
+                await wait_in_loop(lambda: has_left)
                 raise Unavailable
             return answer
 
         with self.lock("/other") as other:
-            with mock.patch.object(Nodes, "post", post):
+            has_left = False
+            with intercepting(lose_the_answer):
                 self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "k", self.fail, stop=self.stop, **self.options)
+            has_left = True
             with self.lock(timeout=PATIENCE) as lease:
                 self.assertEqual((lease.term > 1, other.held()), (True, True))
+            self.assertTrue(leadership.once(self.scope, "k", bool, attempts=1, **self.options).ran)
 
     def test_a_process_closes_its_idle_session_when_it_exits(self) -> None:
         program = self.python(f"import leadership; leadership.once('{self.scope}', 'k', id, witness='off', **{self.options})")
@@ -151,7 +155,7 @@ class SlipsTest(SharingCase):
             leadership.Scope(keys[0], kind="tenant")
 
     def test_a_timeout_of_zero_tries_once(self) -> None:
-        self.enterContext(mock.patch("leadership._turn._TRY_WITHIN", 10 * PATIENCE))
+        self.enterContext(mock.patch("leadership._call._TRY_WITHIN", 10 * PATIENCE))
         self.assertTrue(leadership.once(self.scope, "a", bool, timeout=0, **self.options).ran)
         with self.lock(timeout=0):
             self.assertRaises(leadership.GaveUp, self.lock(timeout=0, weight=2).__enter__)

@@ -1,36 +1,40 @@
 """What a job does when its wait ends, or its run is lost, while a take is pending."""
 
 import contextlib
+import threading
 import time
 from collections.abc import Callable, Iterator
 from unittest import mock
 
 import leadership
+from leadership._loop import until as wait_in_loop
 from leadership._nodes import Nodes
 from leadership._options import Json
 from leadership._store import route
 
-from .support import DIRECT, LONG_TTL, ClusterCase, until
+from .support import DIRECT, LONG_TTL, PATIENCE, ClusterCase, Send, background, intercepting, until
 
 
 class TakeTest(ClusterCase):
     @contextlib.contextmanager
     def before_the_answer(self, act: Callable[[Json], object]) -> Iterator[None]:
         """Call act when the first run has begun, before the caller learns of it."""
-        real, acts = Nodes.post, [act]
+        acts = [act]
 
-        def post(nodes: Nodes, path: str, body: Json, wait: float = 0) -> Json:
-            answer = real(nodes, path, body, wait)
+        async def hold(verb: str, body: Json, send: Send) -> Json:
+            answer = await send()
             if answer.get("attempts") and acts:
-                acts.pop()(answer)
+                await wait_in_loop(background(lambda: acts.pop()(answer)).done)
             return answer
 
         self.last_run()  # in direct mode, this starts the copy
-        with mock.patch.object(Nodes, "post", post):
+        with intercepting(hold):
             yield
         self.assertEqual(acts, [])
 
-    def test_a_timeout_keeps_a_run_that_has_begun(self) -> None:
+    def test_a_run_that_begins_just_after_the_timeout_is_kept(self) -> None:
+        self.enterContext(mock.patch("leadership._call._LATE_BY", PATIENCE))
+
         def check(attempts: int | None, timeout: float) -> None:
             begun: list[Json] = []
 
@@ -48,20 +52,28 @@ class TakeTest(ClusterCase):
                 check(attempts, 2 * timeout)
 
         check(None, 0.5)
-        check(1, 0.5)  # on a cluster, a limit makes the caller campaign
+        check(1, 0.5)
 
-    def test_a_caller_that_stops_releases_the_run(self) -> None:
+    def test_a_caller_that_stops_does_not_wait_for_its_answer_and_keeps_its_attempt(self) -> None:
+        returned = threading.Event()
+
         def stop(answer: Json) -> None:
             self.stop.set()
-            time.sleep(0.3)  # the caller begins to close meanwhile
+            returned.wait()
 
         with self.before_the_answer(stop):
-            self.assertRaises(
-                leadership.GaveUp, leadership.once, self.scope, "k", self.fail, ttl=LONG_TTL, stop=self.stop, process="stops"
-            )
-        until(lambda: self.last_run()["result"] == "interrupted")
-        reasons = [record["reason"] for record in self.cluster.call(f"audit?scope={self.scope}")["records"]]
-        self.assertIn("session-closed", reasons)
+            self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "k", self.fail, ttl=LONG_TTL, stop=self.stop)
+        returned.set()
+        self.assertTrue(leadership.once(self.scope, "k", bool, ttl=LONG_TTL, attempts=1).ran)
+
+    def test_a_timeout_does_not_wait_for_an_answer(self) -> None:
+        async def hang(verb: str, body: Json, send: Send) -> Json:
+            await wait_in_loop(self.stop.is_set)
+            return await send()
+
+        with intercepting(hang):
+            self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "k", self.fail, timeout=0.1)
+            self.assertRaises(leadership.GaveUp, leadership.lead(self.scope + "/lock", timeout=0.1).__enter__)
 
     def test_a_lost_session_is_followed_by_another_take(self) -> None:
         options: leadership.Options = {"ttl": LONG_TTL, "process": "lost"}
@@ -71,7 +83,7 @@ class TakeTest(ClusterCase):
                 nodes.command(f"/control/sessions/{answer['session']['session']}/close", {}, lambda: False)
 
         with self.before_the_answer(close):
-            self.assertEqual(leadership.once(self.scope, "k", lambda lease: lease.attempt, **options), (True, 2))
+            self.assertEqual(leadership.once(self.scope, "k", lambda lease: lease.attempt, **options), (True, 1))
 
     def test_a_cordon_is_named_to_a_caller_that_does_not_wait(self) -> None:
         leadership.once(self.scope, "first", print, ttl=LONG_TTL)

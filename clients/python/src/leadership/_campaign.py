@@ -2,71 +2,61 @@
 
 import contextlib
 import functools
-import logging
 import math
-import os
 import traceback
 from collections.abc import Callable, Iterator
 
 from . import _clock, _native
 from ._completion import UnfinishedWork
 from ._errors import LeadershipError, LeaseEnded, Refused, StaleToken
+from ._holder import Holder
 from ._identity import Identity
 from ._monitor import Monitor
-from ._nodes import Connections, Nodes, Overloaded, Unavailable, log
-from ._options import Json, Options, seconds
+from ._nodes import Connections, Failover, Nodes, Overloaded, Unavailable, log
+from ._options import Json, Options
 from ._renewal import CONNECT_WITHIN, SHORT_TTL, Renewal
 from ._safe_ttl import warn_of_short_ttl
 from ._secrets import masked
-from ._state import OVERDUE, Session, State, Tenure
+from ._state import Session, Tenure
 
 LONG_POLL = 4  # seconds
 SESSION_IS_OVER = ("session-ended", "not-found")
 
 _TICK = 0.05  # seconds; bounds how late a stop event, or a lease that ended during a suspend, wakes the work
+_AMID_TAKES = 0.025  # seconds between two long polls, which would otherwise repeat the answer to every take
 _CLOSE_WITHIN = 5  # seconds
 _ASK_OLD_NODE_EVERY = 60  # seconds
 
-_open_campaigns: set["Campaign"] = set()
 
-
-class Campaign:
-    """The sessions of one call of run, one after another. The monitor's lock protects all fields."""
+class Campaign(Holder):
+    """The sessions of one call of run, one after another."""
 
     def __init__(
         self, identity: Identity, options: Options, monitor: Monitor | None = None, connections: Connections | None = None
     ) -> None:
         """In a pool, the connections and the monitor's lock are shared."""
-        self._cluster, self.ttl, self._witness, self.request = identity
-        self._stop, self._pid, self._connections = options.get("stop"), os.getpid(), connections
-        self.monitor, self.state = monitor or Monitor(), State(self.ttl, seconds("grace", options.get("grace", 30)))
+        super().__init__(identity.ttl, options, monitor or Monitor())
+        self._cluster, _, self._witness, self.request = identity
+        self._connections = connections
         self._cluster.prepare()
         self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5), shared=connections)
         self._tick_every = min(_TICK, self.ttl / 20)
         self._renewal: Renewal | None = None
-        self.error: BaseException | None = None  # what has ended the campaign
         self._closing = self._done = False
-        self._is_gone = False  # the session needs no request to close it
+        self.is_inline = False  # the caller runs the work itself
         self._close_by = math.inf
 
-    @property
-    def forked(self) -> bool:
-        """Whether this is a forked child. It has none of the threads, and must not touch the lock or the session."""
-        return os.getpid() != self._pid
-
-    @property
-    def limit(self) -> str:
-        """The limit that keeps the call from campaigning, if there is one."""
-        return self._nodes.limit
-
     def start(self) -> None:
-        _open_campaigns.add(self)
         try:
+            self.register()
             self.spawn(self._tick)
-            self.spawn(self._drive)
-        except BaseException:
+            self._start_driver()
+        except RuntimeError:  # no thread has started that could close it
             self._done = True
             raise
+
+    def _start_driver(self) -> None:
+        self.spawn(self._drive)
 
     def spawn(self, function: Callable[[], None]) -> None:
         def run() -> None:
@@ -77,33 +67,23 @@ class Campaign:
 
         _native.start(run)
 
-    def connect(self, *, warns: bool = False) -> Nodes:
-        """Return a connection for a further thread."""
-        return Nodes(self._cluster, 2, warns=warns, shared=self._connections)
-
     @contextlib.contextmanager
     def changing(self) -> Iterator[float]:
-        """Hold the lock, yield the time, and then wake everything that waits."""
+        """Hold the lock, yield the time, and then wake everything that waits. Only background threads may use this."""
         with self.monitor.lock:
             try:
                 yield self.now()
             finally:
                 self.monitor.notify()
 
-    def now(self) -> float:
-        """Read the clock and the caller's stop event."""
-        if self._stop and self._stop.is_set():
-            self.state.stopping = True
-        return _clock.now()
-
-    def adopt(self, opened: Json, nodes: Nodes, rests: list[str]) -> None:
+    def adopt(self, opened: Json, nodes: Failover, rests: list[str]) -> None:
         """Start to renew a session that was opened through nodes."""
         self.request["memberId"] = self.request["memberId"] or opened.get("memberId", "")
         nodes.steer()
         with self.changing():
             session = self.state.opened(opened, rests)
         if not self._closing:
-            views = Nodes(self._cluster, 2, warns=False, shared=self._connections, urgent=True)
+            views = Nodes(self._cluster, 2, warns=False, shared=self._connections)
             self._renew(session, views)
             self.spawn(lambda: self._await_views(session, views))
 
@@ -132,57 +112,33 @@ class Campaign:
 
     def give_back(self, tenure: Tenure, failed: bool = False) -> None:
         if not self.forked:
-            with self.changing() as now:
-                self.state.give_back(tenure, failed, now)
-
-    def end_lease(self, scope: str) -> bool:
-        with self.changing() as now:
-            if tenure := self.state.working.get(scope):
-                tenure.end("end_lease was called", now)
-            return tenure is not None
-
-    def log_losses(self) -> None:
-        """Log the leaderships that were lost since the last call. The caller must not hold the lock."""
-        with self.monitor.lock:
-            lost, self.state.lost = self.state.lost, []
-        for tenure, reason in lost:
-            level = logging.ERROR if reason.startswith(OVERDUE) else logging.WARNING
-            log.log(level, "lost the lease of %s under fencing token %d: %s", tenure.scope, tenure.fence, reason)
-
-    def stop(self, error: BaseException | None = None) -> None:
-        """Tell all work to stop, and start no more. The first error is raised to the caller."""
-        if not self.forked:
-            with self.changing() as now:
-                self.error, self.state.stopping = self.error or error, True
-                self.state.advance(now)
+            with self.monitor.lock:
+                self.state.give_back(tenure, failed, self.now())
+                self.monitor.notify()
 
     def close(self, *, idle: bool) -> None:
         """Close the session once all work has been given back. idle promises that no work is running."""
-        self.stop()
-        with self.changing() as now:
-            self._closing = True
+        with self.monitor.lock:
+            self.stop()
             for tenure in list(self.state.working.values()) if idle else ():
-                self.state.give_back(tenure, False, now)
+                self.give_back(tenure)
+            self._closing = True
 
     def is_closed(self) -> bool:
         """Poll for the end of close. If no node answers in time, the session is left to expire."""
         if not self._closing or self.state.working:
             return False
         if self._close_by == math.inf:
-            self._close_by = _clock.now() + self._close_within()
+            self._close_by = _clock.now() + min(max(self.ttl, 1), _CLOSE_WITHIN)
         return self._done or _clock.now() >= self._close_by
-
-    def _close_within(self) -> float:
-        return min(max(self.ttl, 1), _CLOSE_WITHIN)
-
-    def _next_tick(self) -> float:
-        return self._tick_every
 
     def _tick(self) -> None:
         closed = False
         while not closed:
-            _native.sleep(self._next_tick())
+            _native.sleep(self._tick_every)
             with self.monitor.gate, self.changing() as now:
+                if self.has_left and not self._closing:  # a signal has interrupted the caller
+                    self.close(idle=self.is_inline)
                 self.state.advance(now)
                 if self._renewal:
                     self._renewal.tick(now)
@@ -192,7 +148,7 @@ class Campaign:
                     _native.start(lambda: _native.deliver(self.log_losses))
         with self.changing():
             self.state.session.ended = True
-        _open_campaigns.discard(self)
+        self.unregister()
 
     def _drive(self) -> None:
         """Send the requests that change the registry, one at a time."""
@@ -203,10 +159,7 @@ class Campaign:
                 except Unavailable:
                     pass  # a step gives up only when the campaign is ending
                 except Exception as error:
-                    self._fail(error)
-
-    def _fail(self, error: Exception) -> None:
-        self.stop(error)
+                    self.stop(error)
 
     def _next_step(self) -> Callable[[], None] | None:
         state, now = self.state, self.now()
@@ -246,7 +199,7 @@ class Campaign:
         with self.changing():
             self.state.session.ended = True
         with contextlib.suppress(Unavailable, Refused):  # the session then expires
-            if self.state.session.id and not self._is_gone:
+            if self.state.session.id:
                 self._command("close", {})
         with self.changing():
             self._done = True
@@ -259,7 +212,7 @@ class Campaign:
                 self.stop(refusal)
 
     def _pause(self, session: Session, until: float) -> None:
-        self.monitor.wait(lambda: session.ended or _clock.now() >= until)
+        self.monitor.wait(lambda: session.ended or _clock.now() >= until, until)
 
     def _renew(self, session: Session, views: Nodes) -> None:
         def failed(error: Exception) -> None:
@@ -284,6 +237,7 @@ class Campaign:
         """Learn of elections and handovers at once. Keepalives carry the same views, so no failure here is fatal."""
         with contextlib.closing(nodes):
             self.monitor.wait(lambda: session.ended or session.until is not None)
+            taken_at = 0
             while not session.ended:
                 position, asked = session.position, _clock.now()
                 request = {"cursor": session.cursor, "viewPosition": position, "wait": f"{LONG_POLL}s"}
@@ -292,7 +246,8 @@ class Campaign:
                     with self.changing() as now:
                         if view:
                             self.state.viewed(session, view, now)
-                    pause = _TICK if session.position == position else 0
+                    pause = _TICK if session.position == position else _AMID_TAKES if session.taken_at != taken_at else 0
+                    taken_at = session.taken_at
                 except Unavailable as error:
                     pause = max(self.ttl / 5, LONG_POLL) if isinstance(error, Overloaded) else 0
                     if self.ttl < SHORT_TTL:  # a handshake must not compete with the keepalives during a failover
@@ -316,7 +271,3 @@ def _log_failure(scope: str, error: Exception) -> None:
         log.error("the work for %s failed", scope, exc_info=error)
     else:
         log.error("the work for %s failed\n%s", scope, masked(text).rstrip())
-
-
-def open_campaigns() -> list[Campaign]:
-    return [campaign for campaign in _open_campaigns.copy() if not campaign.forked]

@@ -19,7 +19,7 @@ from ._witness import exit_key
 REGISTRY_VARIABLE = "LEADERSHIP_REGISTRY"
 
 _ARGUMENTS = ("serve-package", "sockets-1")
-_GREET_WITHIN, _QUIT_WITHIN = 60, 10  # seconds
+_GREET_WITHIN, _QUIT_WITHIN, _CHECK_EVERY = 60, 10, 0.02  # seconds
 _MAX_CHILDREN = 64
 _REMEDY = "install omnirelay-leadership from a wheel for this platform, or put omnirelay of the package's release on the PATH"
 
@@ -40,18 +40,40 @@ class _Child:
         self._channel = -1  # not a socket object, which Python would close before the process has ended
 
     def connect(self, program: str, timeout: float) -> _socket.socket:
-        with self._lock:
-            if not self._is_running():
-                self._start(program)
-            near, far = _socket.socketpair()
-            try:
-                with contextlib.closing(far), contextlib.closing(_socket.socket(fileno=os.dup(self._channel))) as channel:
+        near, far = _socket.socketpair()
+        try:
+            with self._lock:
+                if not self._is_running():
+                    self._start(program)
+                with contextlib.closing(_socket.socket(fileno=os.dup(self._channel))) as channel:
                     channel.settimeout(timeout)
                     channel.sendmsg([b"c"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [far.fileno()]))])
-            except BaseException:
-                near.close()
-                raise
-            return near
+                pid = self._pid
+            self._await_receipt(near, pid, _clock.now() + timeout)
+        except BaseException:
+            near.close()
+            raise
+        finally:
+            far.close()
+        return near
+
+    def _await_receipt(self, near: _socket.socket, pid: int, deadline: float) -> None:
+        """Return once the child has answered on a new connection. macOS can discard a socket that is closed in transit."""
+        near.settimeout(_CHECK_EVERY)
+        near.sendall(b"OPTIONS * HTTP/1.1\r\nHost: child\r\n\r\n")
+        answer = b""
+        while not answer.endswith(b"\r\n\r\n"):
+            with contextlib.suppress(TimeoutError):
+                if part := near.recv(1024):
+                    answer += part
+                    continue
+            with self._lock:
+                if not self._is_running() or self._pid != pid:
+                    raise ConnectionError("the child process has ended")
+            if _clock.now() >= deadline:
+                raise TimeoutError("the child process accepts no connection")
+            if _native.in_greenlet():
+                _native.nap()
 
     def close(self) -> None:
         """Return when the child has closed its connections and exited. Closing the channel would not do, if a fork has it too."""

@@ -3,6 +3,7 @@
 import _socket
 import base64
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -47,6 +48,7 @@ class Cluster:
         self.current = random.randrange(len(self.addresses))  # the node that all connections follow
         self._tls: ssl.SSLContext | None = None
         bearer = self._bearer.path if isinstance(self._bearer, _TokenFile) else self._bearer
+        self.calls_back = callable(bearer)  # headers calls the program's code, which may block
         bearer_key = bearer if isinstance(bearer, str | types.MethodType) else id(bearer)
         self.key: Hashable = (*self.addresses, self._ca, self._cert, self._key, bearer_key)  # equal if connections can be shared
 
@@ -97,7 +99,7 @@ class Cluster:
     def member(self) -> str:
         """Return the member that the credential names, or "" to let the nodes decide."""
         try:
-            name = _member_of_certificate(self._cert) if self._cert else ""
+            name = _member_of_certificate(_content_of(self._cert)) if self._cert else ""
         except (OSError, ValueError):
             self.prepare()  # its error names all files
             raise
@@ -157,8 +159,20 @@ def _read_file(given: Path | None) -> Json:
         raise FileNotFoundError(f"the cluster file {masked(str(given)):.200} does not exist; pass a database URL as store=")
     if os.path.isdir(path):
         path = os.path.join(path, "cluster.json")
-    with open(path, "rb") as file:
-        text = file.read(_MAX_FILE)
+    return _parse_file(path, _content_of(path))
+
+
+def _content_of(path: Path) -> bytes:
+    """Every call reads its files again, so this makes few system calls."""
+    with open(path, "rb", buffering=0) as file:
+        content = b""
+        while len(content) < _MAX_FILE and (part := file.read(1 << 14)):
+            content += part
+        return content
+
+
+@functools.lru_cache(4)
+def _parse_file(path: str, text: bytes) -> Json:
     try:
         content = json.loads(text)
         own = (content.get("clients") or {}).get("member") or {}
@@ -170,10 +184,9 @@ def _read_file(given: Path | None) -> Json:
         raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
 
 
-def _member_of_certificate(path: Path) -> str:
+def _member_of_certificate(text: bytes) -> str:
     """Return NAME from spiffe://CLUSTER/member/NAME. In DER, a URI's length precedes it."""
-    with open(path, encoding="utf-8-sig") as file:
-        pem = re.search("-----BEGIN CERTIFICATE-----(.*?)-----END", file.read(_MAX_FILE), re.S)
+    pem = re.search(b"-----BEGIN CERTIFICATE-----([^-]*)-----END", text)
     der = base64.b64decode(pem[1]) if pem else b""
     for uri in re.finditer(b"spiffe://", der):
         if name := re.fullmatch(rb"spiffe://[^/]+/member/(.+)", der[uri.start() : uri.start() + der[uri.start() - 1]]):

@@ -1,26 +1,56 @@
 """One call of once or once_per, and the record of its result (docs/build/jobs.md)."""
 
 import contextlib
+import math
 from collections.abc import Iterator
 
+from ._call import Call, durations
 from ._completion import describe, is_clean_exit
 from ._errors import LeaseEnded, NotRecorded
-from ._job_wait import JobWait
+from ._key import Key, check_key
+from ._nodes import log
+from ._options import JobOptions, Scope, check_names, seconds
+from ._period import Period
 from ._state import Tenure
 
+_LONGEST = 1e9  # seconds
 
-class Job(JobWait):
+
+class Job(Call):
+    key: Key
+
+    def __init__(self, scope: str | Scope, work: str | Period, options: JobOptions) -> None:
+        check_names(options, JobOptions)
+        attempts, limit = options.get("attempts"), options.get("max_run_time")
+        if attempts is not None and (type(attempts) is not int or not 0 < attempts < 2**31):
+            raise ValueError(f"invalid attempts {attempts!r}; use a positive whole number, or None for no limit")
+        self._limit = None if limit is None else seconds("max_run_time", limit, 0.001, _LONGEST)
+        overdue = options.get("overdue_after")
+        self._overdue = None if overdue is None else seconds("overdue_after", overdue, 1, _LONGEST)
+        check_key(work)
+        super().__init__(scope, options, is_job=True)
+        self.key, self.attempt = Key(self.scope, work, attempts), 0
+        self.times = durations(maxRunTime=self._limit, overdueAfter=self._overdue)
+
     @contextlib.contextmanager
     def recording(self, tenure: Tenure) -> Iterator[None]:
         """Surround the work, and queue its result for the cluster."""
+        permit = self.permit or {}
+        tenure.deadline, self.attempt = tenure.began + (self._limit or math.inf), permit.get("attempts", 0)
+        if self.key.forgotten and self.attempt == 1 and not self.key.period_start:
+            log.warning(
+                "the cluster has forgotten old keys of %s; if %s is one of them, it runs again", self.scope, self.key.name
+            )
+        if self._overdue and not permit.get("traced"):
+            log.warning("overdue_after of %s is ignored; upgrade all nodes to release 0.5", self.scope)
         try:
             yield
             if tenure.told:
                 raise LeaseEnded(f"the work for {self.scope} was told to stop, so its key is not completed: {tenure.reason}")
         except BaseException as error:
-            self._report(tenure, None if is_clean_exit(error) and not tenure.told else error)
+            self._report(None if is_clean_exit(error) and not tenure.told else error)
             raise
-        self._report(tenure, None)
+        self._report(None)
 
     @contextlib.contextmanager
     def confirming(self) -> Iterator[None]:
@@ -28,18 +58,14 @@ class Job(JobWait):
         try:
             yield
         except SystemExit as error:
-            if self.tenure and not self.tenure.told and not self.campaign.forked and is_clean_exit(error):
+            if self.tenure and not self.tenure.told and not self.forked and is_clean_exit(error):
                 self._confirm()
             raise
         self._confirm()
 
     def _confirm(self) -> None:
-        if objection := "a forked child cannot record it" if self.campaign.forked else self.campaign.objection:
+        if objection := "a forked child cannot record it" if self.forked else self.objection:
             raise NotRecorded(f"{self.key.name} of {self.scope} succeeded, but may run again: {objection}")
 
-    def _report(self, tenure: Tenure, error: BaseException | None) -> None:
-        if not self.campaign.forked:
-            outcome = {"succeeded": True} if error is None else {"succeeded": False, "error": describe(error)}
-            with self.campaign.changing():
-                self.campaign.result = {"scope": self.scope, "fenceToken": tenure.fence, **outcome}
-                self.campaign.close(idle=True)
+    def _report(self, error: BaseException | None) -> None:
+        self.result = {"succeeded": True} if error is None else {"succeeded": False, "error": describe(error)}

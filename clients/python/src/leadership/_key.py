@@ -5,18 +5,12 @@ import time
 from datetime import datetime
 
 from ._errors import HistoryLost, NoAttemptsLeft, Refused, Superseded
-from ._nodes import Nodes
 from ._options import Json
 from ._period import Period, key_of
 
 
 class AlreadyDone(Exception):
     """The key has succeeded."""
-
-
-def is_unsupported(refusal: Refused) -> bool:
-    """Report whether a node, or the protocol that the cluster runs, is too old for a call."""
-    return refusal.code == "unsupported" or refusal.field == "path"
 
 
 def check_key(key: object) -> None:
@@ -28,6 +22,7 @@ def check_key(key: object) -> None:
 class Key:
     def __init__(self, scope: str, work: str | Period, attempts: int | None) -> None:
         self._scope, self.forgotten = scope, 0
+        self.runs = 0  # that this call has asked to begin
         self.period_start: datetime | None = None
         self.fields: Json = {"scope": scope, **({"maxAttempts": attempts} if attempts else {})}
         if isinstance(work, Period):
@@ -35,19 +30,10 @@ class Key:
             self.fields |= {"period": f"{work.length}s", "schedule": work.schedule}
         self.name = self.fields["key"] = key_of(self.period_start) if self.period_start else str(work)
 
-    def ask(self, nodes: Nodes, wait: float) -> Json:
-        """Return the answer to AwaitKey. It can only end a wait; beginning the run is what allows it."""
-        try:
-            return nodes.post("/control/jobs/await", {**self.fields, **({"wait": f"{wait}s"} if wait else {})}, wait)
-        except Refused as refusal:
-            if not is_unsupported(refusal):
-                raise
-        if "maxAttempts" in self.fields:
-            raise Refused("unsupported", "this cluster cannot limit attempts yet; upgrade all of its nodes to release 0.4")
-        jobs = nodes.get("/control/jobs", scope=self._scope, linearizable="true")["jobs"]
-        return {"verdict": "completed" if any(self.name in job["completedKeys"] for job in jobs) else "due"}
-
-    def note_due(self, answer: Json) -> None:
+    def accept(self, answer: Json) -> None:
+        """Raise unless an answer says that the key is due. It can only end a wait; beginning the run is what allows it."""
+        if answer["verdict"] != "due":
+            raise self.error_of(answer["verdict"])
         self.fields["since"], self.forgotten = answer.get("revision", 0), answer.get("forgottenKeys", 0)
 
     def error_of(self, verdict: str) -> Exception:

@@ -8,11 +8,11 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Generic, NamedTuple, TypeVar
 
-from ._campaign import Campaign
 from ._errors import LeaseEnded
+from ._holder import Holder
 from ._job import Job
 from ._monitor import longest_wait
-from ._native import deliver
+from ._native import deliver_at_once
 from ._state import Tenure
 
 T = TypeVar("T")
@@ -28,8 +28,8 @@ class Outcome(NamedTuple, Generic[T]):
 class BaseLease:
     """One leadership of a scope. Send fence, the fencing token, with every write."""
 
-    def __init__(self, campaign: Campaign, tenure: Tenure, job: Job | None = None) -> None:
-        self._campaign, self._tenure = campaign, tenure
+    def __init__(self, holder: Holder, tenure: Tenure, job: Job | None = None) -> None:
+        self._holder, self._tenure = holder, tenure
         self.scope: str = tenure.scope
         self.fence: int = tenure.fence
         self.term: int = tenure.token.get("term", 0)
@@ -44,28 +44,28 @@ class BaseLease:
 
     def held(self) -> bool:
         """Return whether the work may go on. It reads the clock, so call it before every action."""
-        if self._campaign.forked:
+        if self._holder.forked:
             return False
-        with self._campaign.monitor.lock:
-            holds = self._campaign.state.holds(self._tenure, self._campaign.now())
+        with self._holder.monitor.lock:
+            holds = self._holder.state.holds(self._tenure, self._holder.now())
             self._tenure.told |= not holds
             return holds
 
     def check(self) -> None:
         """Raise LeaseEnded unless the work may go on."""
         if not self.held():
-            reason = "a forked child does not inherit it" if self._campaign.forked else self._tenure.reason
+            reason = "a forked child does not inherit it" if self._holder.forked else self._tenure.reason
             raise LeaseEnded(f"the lease of {self.scope} under fencing token {self.fence} has ended: {reason}")
 
 
 class Lease(BaseLease):
     """One leadership of a scope, for work in a thread. Send fence, the fencing token, with every write."""
 
-    def __init__(self, campaign: Campaign, tenure: Tenure, job: Job | None = None) -> None:
-        super().__init__(campaign, tenure, job)
+    def __init__(self, holder: Holder, tenure: Tenure, job: Job | None = None) -> None:
+        super().__init__(holder, tenure, job)
         self._ended = threading.Event()
-        with campaign.monitor.lock:
-            tenure.on_end.append(functools.partial(deliver, self._ended.set))
+        with holder.monitor.lock:
+            tenure.on_end.append(functools.partial(deliver_at_once, self._ended.set))
 
     def sleep(self, seconds: float | None = None) -> bool:
         """Sleep, but wake when the work must stop. Without seconds, sleep until then. Return held()."""

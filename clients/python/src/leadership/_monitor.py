@@ -29,46 +29,44 @@ class Monitor:
         self.lock = lock or _native.new_reentrant_lock()  # a signal handler may call Lease.held
         self.gate = gate or self.lock
         self._pid = os.getpid()
-        self._wakers: set[Callable[[], None]] = set()
+        self.wakers: set[Callable[[], None]] = set()
 
     def notify(self) -> None:
         with self.lock:
-            for wake in self._wakers:
+            for wake in self.wakers:
                 wake()
 
     def wait(self, poll: Callable[[], T | None], due: float = math.inf) -> T:
         """Call poll under the lock after every notification, and return its first true result.
 
-        The caller must not hold the lock. With due, a background thread also polls at that time, and poll must only read,
-        because notifying threads call it too.
+        The caller must not hold the lock. poll is also called at the time due.
         """
         changed = _native.new_lock()
 
         def wake() -> None:
-            if changed.locked() and (due == math.inf or poll()):
+            if changed.locked():
                 changed.release()
 
         try:
             while True:
                 with self.gate, self.lock:
                     if result := poll():
-                        self._wakers.discard(wake)
+                        self.wakers.discard(wake)
                         return result
                     changed.acquire(blocking=False)
-                    self._wakers.add(wake)
+                    self.wakers.add(wake)
                 if _native.in_greenlet():
-                    while changed.locked() or os.getpid() != self._pid:  # unlike a thread, a greenlet survives a fork
+                    while (changed.locked() and _clock.now() < due) or os.getpid() != self._pid:  # a greenlet survives a fork
                         _native.nap()
-                elif _native.in_background():
-                    changed.acquire(timeout=-1 if due == math.inf else min(max(due - _clock.now(), 0.001), 60))
                 else:
-                    changed.acquire(timeout=longest_wait())
+                    longest = threading.TIMEOUT_MAX if _native.in_background() else longest_wait()
+                    changed.acquire(timeout=longest if due == math.inf else min(_time_until(due), longest))
         finally:
-            if os.getpid() == self._pid and wake in self._wakers:
+            if os.getpid() == self._pid and wake in self.wakers:
                 with self.lock:
-                    self._wakers.discard(wake)
+                    self.wakers.discard(wake)
 
-    async def wait_async(self, poll: Callable[[], T | None]) -> T:
+    async def wait_async(self, poll: Callable[[], T | None], due: float = math.inf) -> T:
         """Like wait. There is no await between the last poll and the return, so a cancellation cannot lose a result."""
         changed = asyncio.Event()
         wake = in_this_loop(changed.set)
@@ -78,11 +76,21 @@ class Monitor:
                     if result := poll():
                         return result
                     changed.clear()
-                    self._wakers.add(wake)
-                await changed.wait()
+                    self.wakers.add(wake)
+                timer = None if due == math.inf else asyncio.get_running_loop().call_later(_time_until(due), changed.set)
+                try:
+                    await changed.wait()
+                finally:
+                    if timer:
+                        timer.cancel()
         finally:
-            with self.lock:
-                self._wakers.discard(wake)
+            if os.getpid() == self._pid:
+                with self.lock:
+                    self.wakers.discard(wake)
+
+
+def _time_until(due: float) -> float:
+    return min(max(due - _clock.now(), 0.001), 60)
 
 
 def in_this_loop(function: Callable[[], None]) -> Callable[[], None]:

@@ -6,10 +6,12 @@ must not use a patched lock, socket or sleep, because those belong to the greenl
 
 import _thread
 import collections
+import contextlib
 import contextvars
 import encodings.idna  # noqa: F401 - a thread that imported it for its first lookup would take a patched lock
 import functools
 import os
+import select
 import sys
 import threading
 import time
@@ -17,7 +19,9 @@ from collections.abc import Callable
 from typing import Any, ParamSpec
 
 P = ParamSpec("P")
+_Calls = collections.deque[Callable[[], object]]
 
+_MAX_DEFERRED = 4096
 _NAP = 0.02  # seconds; no other thread can wake a greenlet in both libraries, so greenlets poll
 
 
@@ -28,6 +32,16 @@ def _original(name: str) -> Any:
     if (gevent := sys.modules.get("gevent.monkey")) and gevent.is_module_patched("_thread"):
         return gevent.get_original("_thread", name)
     return getattr(_thread, name)
+
+
+def selectors() -> tuple[Any, Any]:
+    """Return select.select and select.poll as they were before any patch. Windows has no poll."""
+    module = select
+    if (eventlet := sys.modules.get("eventlet.patcher")) and eventlet.is_monkey_patched("select"):
+        module = eventlet.original("select")
+    elif (gevent := sys.modules.get("gevent.monkey")) and gevent.is_module_patched("select"):
+        return gevent.get_original("select", "select"), gevent.saved["select"].get("poll")
+    return module.select, getattr(module, "poll", None)
 
 
 def new_lock() -> _thread.LockType:
@@ -51,7 +65,7 @@ class _Family:
     def __init__(self) -> None:
         self.is_green = _threads_are_greenlets()
         self.threads: set[object] = set()
-        self.calls: collections.deque[Callable[[], object]] = collections.deque()
+        self.calls: _Calls = collections.deque()
         self._pid = os.getpid()
 
     def serve(self) -> None:
@@ -63,6 +77,9 @@ class _Family:
 
 
 _family: contextvars.ContextVar[_Family | None] = contextvars.ContextVar("leadership", default=None)
+_deferred: contextvars.ContextVar[Callable[[Callable[[], object]], None] | None] = contextvars.ContextVar(
+    "leadership.deferred", default=None
+)
 
 
 def in_background() -> bool:
@@ -80,6 +97,7 @@ def start(function: Callable[[], object]) -> None:
 
     def run() -> None:
         _family.set(family)
+        _deferred.set(None)  # a thread can inherit its context
         try:
             function()
         finally:
@@ -99,11 +117,35 @@ def start(function: Callable[[], object]) -> None:
 
 
 def deliver(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
-    """Call a function that uses the program's locks, as logging does. If those are patched, a greenlet calls it soon."""
+    """Call a function that uses the program's locks and may be slow, as logging is. Another thread or a greenlet may call it."""
+    (_deferred.get() or deliver_at_once)(functools.partial(function, *args, **kwargs))
+
+
+def deliver_at_once(function: Callable[[], object]) -> None:
+    """Call a function that uses the program's locks. If those are patched, a greenlet calls it soon."""
     if (family := _family.get()) and family.is_green:
-        family.calls.append(functools.partial(function, *args, **kwargs))
+        family.calls.append(function)
     else:
-        function(*args, **kwargs)
+        function()
+
+
+def defer_deliveries() -> None:
+    """Leave this thread's deliveries to one other thread, which runs only while there are some."""
+    calls, busy = _Calls(maxlen=_MAX_DEFERRED), new_lock()
+
+    def serve() -> None:
+        while calls and busy.acquire(blocking=False):
+            with contextlib.suppress(Exception):  # of a log filter or handler
+                deliver_at_once(calls.popleft())
+            busy.release()
+
+    def defer(function: Callable[[], object]) -> None:
+        calls.append(function)
+        if not busy.locked():
+            with contextlib.suppress(RuntimeError):  # Python starts no threads while it exits
+                start(serve)
+
+    _deferred.set(defer)
 
 
 def nap() -> None:

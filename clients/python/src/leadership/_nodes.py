@@ -19,11 +19,10 @@ from ._backoff import Backoff, retry_after
 from ._errors import Refused
 from ._options import Json
 from ._store import Route, Store
-from ._throttle import Throttle
 
 log = logging.getLogger("leadership")
 
-_MAX_ANSWER = 16 << 20  # bytes
+MAX_ANSWER = 16 << 20  # bytes
 _MAX_IDLE = 50  # seconds; a node closes a connection that is idle for a minute
 _MAX_KEPT = 128  # idle connections
 _CHILD_TIMEOUT = 6  # seconds; the child answers within 5, and direct mode has no other node to try
@@ -37,6 +36,9 @@ class Unavailable(Exception):
 
 class Overloaded(Unavailable):
     """The node has too many calls from this caller."""
+
+
+FAILURES = (OSError, http.client.HTTPException, ValueError, Unavailable)  # of a request that another node may serve
 
 
 class _Idle(NamedTuple):
@@ -56,8 +58,6 @@ class Connections:
     def __init__(self) -> None:
         self._lock, self._room = _native.new_lock(), _MAX_KEPT
         self._idle: collections.deque[_Idle] = collections.deque()
-        self.throttle = Throttle()
-        self.met_old_node = -math.inf  # when a node last lacked /control/waiting
 
     def borrow(self, node: int) -> _Idle | None:
         self.clear(idle_for=_MAX_IDLE)
@@ -82,8 +82,28 @@ class Connections:
         self.clear()
 
 
-class Nodes:
-    """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
+class Command:
+    """A write, which is repeated under one id. An older node may refuse its optional fields.
+
+    If body or its field open has a base, a revision from before the call, the cluster never executes a delayed copy.
+    """
+
+    def __init__(self, body: Json, optional: tuple[str, ...] = ()) -> None:
+        self.body, self._optional = {**body, "requestId": secrets.token_hex(16)}, optional
+
+    def correct(self, refusal: Refused) -> None:
+        """Change the request so that it can be sent again, or raise the refusal."""
+        body, based = self.body, self.body.get("open", self.body)
+        unknown = refusal.code == "invalid" and "unknown" in refusal.detail
+        revision = re.search(r": (\d+)$", refusal.detail) if refusal.code == "too-old" else None
+        if revision and int(revision[1]) > based.get("base", math.inf):  # normal for a member that has been idle
+            based["base"], body["requestId"] = int(revision[1]), secrets.token_hex(16)
+        elif not (unknown and refusal.field in self._optional and body.pop(refusal.field, None) is not None):
+            raise refusal
+
+
+class Failover:
+    """A connection to one node at a time. After a failure it moves on to the next node."""
 
     def __init__(
         self,
@@ -93,7 +113,6 @@ class Nodes:
         warns: bool = True,
         start_at: int | None = None,
         shared: Connections | None = None,
-        urgent: bool = False,
     ) -> None:
         """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
@@ -106,96 +125,14 @@ class Nodes:
         self._shared, self._backoff, self._retry_after = shared, Backoff(len(cluster.addresses)), 0.0
         self.hurries = False  # a lease is running out, so timeouts stay short and Retry-After is ignored
         self.deadline = math.inf  # pauses and longer timeouts end by then
-        self._give_up: Callable[[], bool] = bool  # of the current command
-        self._throttle = shared.throttle if shared and not urgent and not isinstance(cluster, Store) else None
         self.limit = ""  # describes the limit that the latest request has met
         self._used = 0.0
         self._aborted = self._rejected = False
-
-    @property
-    def shared(self) -> Connections | None:
-        return self._shared
-
-    def get(self, path: str, **query: str) -> Json:
-        return self._call(f"{path}?{urllib.parse.urlencode(query)}", None, 0)
-
-    def post(self, path: str, body: Json, wait: float = 0) -> Json:
-        """Send one request, which the node may hold for wait seconds."""
-        return self._call(path, json.dumps(body).encode(), wait)
-
-    def command(self, path: str, body: Json, give_up: Callable[[], bool], optional: tuple[str, ...] = ()) -> Json:
-        """Repeat a request under one id until a node answers or give_up() is true. An older node may refuse optional fields.
-
-        If body or its field open has a base, a revision from before the call, the cluster never executes a delayed copy.
-        """
-        body = {**body, "requestId": secrets.token_hex(16)}
-        based = body.get("open", body)
-        while True:
-            try:
-                self._give_up = give_up
-                return self.post(path, body)
-            except Unavailable:
-                if give_up():
-                    raise
-            except Refused as refusal:
-                unknown = refusal.code == "invalid" and "unknown" in refusal.detail
-                revision = re.search(r": (\d+)$", refusal.detail) if refusal.code == "too-old" else None
-                if revision and int(revision[1]) > based.get("base", math.inf):  # normal for a member that has been idle
-                    based["base"], body["requestId"] = int(revision[1]), secrets.token_hex(16)
-                elif not (unknown and refusal.field in optional and body.pop(refusal.field, None) is not None):
-                    raise
-            finally:
-                self._give_up = bool
-
-    @contextlib.contextmanager
-    def response(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> Iterator[http.client.HTTPResponse]:
-        """Yield a successful response. A failure, also while the caller reads, raises Unavailable or Refused."""
-        self.limit, due = "", _clock.now() + self._timeout + wait
-        try:
-            response = self._send(path, body, headers, wait)
-            if response.status != 200:
-                raise self._error_of(response)
-            self._backoff.reset()
-            if _clock.now() > due:
-                self._backoff.answered_slowly(path)
-            self._rejected = False
-            if not isinstance(self._cluster, Store) and path != "/healthz":
-                self._cluster.accepted = True
-            yield response
-        except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
-            raise self._move_on(error) from None
-        finally:
-            self._used = _clock.now()
+        self._is_suspect = False  # after a failure, idle connections may be broken too
 
     def steer(self) -> None:
         """Make the call's other connections follow this one to its node."""
         self._cluster.current = self._followed = self.index
-
-    def is_connected(self) -> bool:
-        return self._connection is not None
-
-    def is_cooling(self) -> bool:
-        """Report whether the connection is open, but will soon have been idle for too long."""
-        return self.is_connected() and _clock.now() - self._used > _MAX_IDLE - 5
-
-    def keep_warm(self) -> None:
-        with contextlib.suppress(Unavailable, Refused), self.response("/healthz", None, {}, 0) as response:
-            response.read(_MAX_ANSWER)
-
-    def set_timeout(self, timeout: float) -> None:
-        if self._socket:
-            self._socket.settimeout(timeout)
-
-    def abort(self) -> None:
-        """End the current call and fail all later ones. Any thread may call this."""
-        self._aborted = True
-        self.interrupt()
-
-    def interrupt(self) -> None:
-        """End the current call. Any thread may call this."""
-        if connected := self._socket:
-            with contextlib.suppress(OSError):
-                _socket.socket.shutdown(connected, socket.SHUT_RDWR)  # SSLSocket.shutdown is not safe during a read
 
     def close(self) -> None:
         if self._connection:
@@ -204,61 +141,53 @@ class Nodes:
             self._socket.close()
         self._connection = self._socket = None
 
-    def _call(self, path: str, body: bytes | None, wait: float) -> Json:
-        if not self._throttle:
-            return self._exchange(path, body, wait)
-        if wait >= 1:
-            self._throttle.give_way(lambda: self._aborted)
-            return self._exchange(path, body, wait)
-        if not self._throttle.enter():
-            raise Unavailable("too many requests of this process are waiting for a node")
-        try:
-            return self._exchange(path, body, wait)
-        finally:
-            self._throttle.leave()
-
-    def _exchange(self, path: str, body: bytes | None, wait: float) -> Json:
-        try:
-            with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
-                answer = _read_object(response)
-        except Refused:
-            self._give_back()
-            raise
-        self._give_back()
-        return answer
+    def interrupt(self) -> None:
+        """End the current call. Any thread may call this."""
+        if connected := self._socket:
+            with contextlib.suppress(OSError):
+                _socket.socket.shutdown(connected, socket.SHUT_RDWR)  # SSLSocket.shutdown is not safe during a read
 
     def _give_back(self) -> None:
         if self._shared and self._socket and self._connection and self._connection.sock and not self._aborted:
             idle, self._socket, self._connection = _Idle(self.index, self._socket, self._connection, self._used), None, None
             self._shared.keep(idle)
 
-    def _send(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> http.client.HTTPResponse:
+    def _headers(self) -> dict[str, str]:
         try:
-            headers = {**headers, **self._cluster.headers()}
+            return self._cluster.headers()
         except Exception as error:
             raise Unavailable(f"cannot get a bearer token: {error!r}") from error
-        connection = None if self._aborted else self._connect(self._patience(path))
-        if not connection or self._aborted:
-            raise Unavailable("the call was aborted")
-        self.set_timeout(self._patience(path) + wait)
-        connection.request("POST" if body else "GET", path, body, headers)
-        return connection.getresponse()
 
-    def _connect(self, timeout: float) -> http.client.HTTPConnection:
+    def _reuse(self) -> http.client.HTTPConnection | None:
+        """Return an open connection to the right node, if there is one."""
         if self._follows and self._followed != self._cluster.current:
             self.index = self._followed = self._cluster.current
         elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
             return self._connection
         self.close()
-        if self._shared and not self._backoff.failures and (idle := self._shared.borrow(self.index)):
+        if self._shared and not self._is_suspect and (idle := self._shared.borrow(self.index)):
             self._socket, self._connection = idle.socket, idle.connection
-        else:
-            self._socket, self._connection = self._cluster.connect(self.index, timeout)
         return self._connection
+
+    def _connect(self, timeout: float) -> http.client.HTTPConnection:
+        self._socket, self._connection = self._cluster.connect(self.index, timeout)
+        self._is_suspect = False
+        return self._connection
+
+    def _accept(self, response: http.client.HTTPResponse, path: str, due: float) -> None:
+        """Note a success, or raise the problem that a response describes."""
+        if response.status != 200:
+            raise self._error_of(response)
+        self._backoff.reset()
+        if _clock.now() > due:
+            self._backoff.answered_slowly(path)
+        self._rejected = False
+        if not isinstance(self._cluster, Store) and path != "/healthz":
+            self._cluster.accepted = True
 
     def _error_of(self, response: http.client.HTTPResponse) -> Exception:
         try:
-            problem = _read_object(response)
+            problem = read_object(response)
         except ValueError:  # a proxy's error page
             problem = {}
         if problem.get("code") == "limit":
@@ -274,13 +203,14 @@ class Nodes:
             return Unavailable(problem.get("detail") or f"status {response.status}")
         return Refused(problem["code"], problem.get("detail", ""), problem.get("field", ""))
 
-    def _move_on(self, error: Exception) -> Unavailable:
+    def _move_on(self, error: Exception) -> tuple[Unavailable, float]:
+        """Return the error of a failed request, and how long to pause."""
         addresses, is_direct = self._cluster.addresses, isinstance(self._cluster, Store)
         kind = Overloaded if isinstance(error, Overloaded) else Unavailable
         failure = kind(str(error) if is_direct else "{}:{}: {}".format(*addresses[self.index], error))
         if self._aborted:
             self.close()
-            return failure
+            return failure, 0
         backoff, timed_out = self._backoff, isinstance(error, TimeoutError)
         backoff.failures += 1
         backoff.timeouts += timed_out
@@ -289,23 +219,15 @@ class Nodes:
         waits = kind is Overloaded and not self.hurries and bool(self._shared or backoff.all_are_overloaded())
         if not (waits and backoff.stays()):
             self.close()  # behind a load balancer, only a new connection reaches another node
-            self.index = (self.index + 1) % len(addresses)
+            self.index, self._is_suspect = (self.index + 1) % len(addresses), True
         if self._shared and kind is Unavailable and not self.limit:
             self._shared.clear(idle_for=self._timeout / 2 if timed_out else -math.inf)  # the others still deliver
         if self._warns and backoff.failures % 100 == (3 if self._shared and kind is Overloaded else 2 * len(addresses) % 100):
             problem = "the store is not ready" if is_direct else "no node serves this process"
             _native.deliver(log.warning, "%s; retrying: %s", problem, failure)
         if waits:
-            self.sleep(self._retry_after)
-        else:
-            self.sleep(backoff.hurried_pause(self._timeout) if self.hurries or is_direct else backoff.pause())
-        return failure
-
-    def sleep(self, pause: float) -> None:
-        """Wait, but not much longer than the caller wants an answer."""
-        while pause > 0:
-            _native.sleep(min(pause, _CHECK_EVERY))
-            pause = 0 if self._aborted or self._give_up() or _clock.now() >= self.deadline else pause - _CHECK_EVERY
+            return failure, self._retry_after
+        return failure, backoff.hurried_pause(self._timeout) if self.hurries or is_direct else backoff.pause()
 
     def _patience(self, path: str) -> float:
         if self.hurries or isinstance(self._cluster, Store):
@@ -313,8 +235,96 @@ class Nodes:
         return max(self._timeout, min(self._backoff.timeout(path, self._timeout), self.deadline - _clock.now()))
 
 
-def _read_object(response: http.client.HTTPResponse) -> Json:
-    answer = json.loads(response.read(_MAX_ANSWER))
+class Nodes(Failover):
+    """Blocking calls, for one thread."""
+
+    _give_up: Callable[[], bool] = bool  # of the current command
+
+    def get(self, path: str, **query: str) -> Json:
+        return self._call(f"{path}?{urllib.parse.urlencode(query)}", None, 0)
+
+    def post(self, path: str, body: Json, wait: float = 0) -> Json:
+        """Send one request, which the node may hold for wait seconds."""
+        return self._call(path, json.dumps(body).encode(), wait)
+
+    def command(self, path: str, body: Json, give_up: Callable[[], bool], optional: tuple[str, ...] = ()) -> Json:
+        """Repeat a Command until a node answers or give_up() is true."""
+        command = Command(body, optional)
+        while True:
+            try:
+                self._give_up = give_up
+                return self.post(path, command.body)
+            except Unavailable:
+                if give_up():
+                    raise
+            except Refused as refusal:
+                command.correct(refusal)
+            finally:
+                self._give_up = bool
+
+    @contextlib.contextmanager
+    def response(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> Iterator[http.client.HTTPResponse]:
+        """Yield a successful response. A failure, also while the caller reads, raises Unavailable or Refused."""
+        self.limit, due = "", _clock.now() + self._timeout + wait
+        try:
+            response = self._send(path, body, headers, wait)
+            self._accept(response, path, due)
+            yield response
+        except FAILURES as error:
+            failure, pause = self._move_on(error)
+            self.sleep(pause)
+            raise failure from None
+        finally:
+            self._used = _clock.now()
+
+    def is_connected(self) -> bool:
+        return self._connection is not None
+
+    def is_cooling(self) -> bool:
+        """Report whether the connection is open, but will soon have been idle for too long."""
+        return self.is_connected() and _clock.now() - self._used > _MAX_IDLE - 5
+
+    def keep_warm(self) -> None:
+        with contextlib.suppress(Unavailable, Refused), self.response("/healthz", None, {}, 0) as response:
+            response.read(MAX_ANSWER)
+
+    def set_timeout(self, timeout: float) -> None:
+        if self._socket:
+            self._socket.settimeout(timeout)
+
+    def abort(self) -> None:
+        """End the current call and fail all later ones. Any thread may call this."""
+        self._aborted = True
+        self.interrupt()
+
+    def _call(self, path: str, body: bytes | None, wait: float) -> Json:
+        try:
+            with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
+                answer = read_object(response)
+        except Refused:
+            self._give_back()
+            raise
+        self._give_back()
+        return answer
+
+    def _send(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> http.client.HTTPResponse:
+        headers = {**headers, **self._headers()}
+        connection = None if self._aborted else self._reuse() or self._connect(self._patience(path))
+        if not connection or self._aborted:
+            raise Unavailable("the call was aborted")
+        self.set_timeout(self._patience(path) + wait)
+        connection.request("POST" if body else "GET", path, body, headers)
+        return connection.getresponse()
+
+    def sleep(self, pause: float) -> None:
+        """Wait, but not much longer than the caller wants an answer."""
+        while pause > 0:
+            _native.sleep(min(pause, _CHECK_EVERY))
+            pause = 0 if self._aborted or self._give_up() or _clock.now() >= self.deadline else pause - _CHECK_EVERY
+
+
+def read_object(response: http.client.HTTPResponse) -> Json:
+    answer = json.loads(response.read(MAX_ANSWER))
     if not isinstance(answer, dict):
         raise ValueError("the answer is not a JSON object")
     return answer

@@ -72,9 +72,9 @@ class Options(ClusterOptions, total=False):
     weight: This process's relative share of balanced scopes, by default 1.
     witness: The socket of the witness, by default the host's, or "off".
 
-    Jobs and locks with equal options share their sessions and connections. A session uses four background threads, a lock
-    two more, and a waiting job up to five. A slow keepalive takes up to two more threads and connections. With a TTL below
-    0.5 s, one of those connections is kept open in advance.
+    Jobs and locks with equal options share their sessions and connections. One background thread serves all of those calls,
+    and each session uses three more. A slow keepalive takes up to two more threads and connections. With a TTL below 0.5 s,
+    one of those connections is kept open in advance.
     """
 
     ttl: float
@@ -94,8 +94,8 @@ class LeadOptions(Options, total=False):
 
     wait: If false, raise Busy while another process leads, and GaveUp if the scope, this process, its member or its zone is
         cordoned, or a limit is reached. The call still waits for an unreachable cluster.
-    timeout: Raise GaveUp if the work has not begun by then. The call spends up to 1 s more looking for a cordon to name.
-        A job waits up to 6 s more for a pending request, and still runs if that has begun its run.
+    timeout: Raise GaveUp if the work has not begun by then. The call waits up to 0.25 s more for a pending request,
+        and still runs if that wins the scope. A scope that is won later is released in the background.
         With 0, the call tries once, for up to 5 s.
     """
 

@@ -128,7 +128,8 @@ class Renewal:
         session, sent = self._session, _clock.now()  # rule 2
         nodes.hurries = session.until is not None or sent < self._first_due
         try:
-            answer = nodes.post(f"/control/sessions/{session.id}/keepalive", {"number": number, "cursor": session.cursor})
+            request = {"number": number, "cursor": max(session.cursor, session.taken_at)}
+            answer = nodes.post(f"/control/sessions/{session.id}/keepalive", request)
         except Unavailable:
             with self._monitor.lock:
                 nodes.index = self._unused_node(nodes.index, nodes)

@@ -24,6 +24,7 @@ class Session:
     cursor: int  # the highest revision that any node has reported
     interval: float = 0  # between keepalives; as much of the end of the lease is left for the work to stop
     position: int = 0
+    taken_at: int = 0  # the revision of the latest take, which views may not have reached yet
     has_view: bool = False
     until: float | None = None  # when the work must stop; None before the first acknowledgement
     renewed_at: float = -math.inf  # when the latest acknowledged keepalive was sent
@@ -138,6 +139,19 @@ class State:
                 self._spend(scope, tenure.fence)
                 return tenure
         return None
+
+    def startable(self, scope: str, now: float) -> int | None:
+        """Return the fencing token under which take would start work for a scope."""
+        grant = None if self.has_ended(now) or self.session.until is None else self.session.grants.get(scope)
+        return grant["token"]["fenceToken"] if grant and self._may_start(scope, grant, now) else None
+
+    def is_forfeit(self, tenure: Tenure, now: float) -> bool:
+        """Report whether a scope must be released although its work has not returned."""
+        if tenure.session.ended:
+            return self.may_open(now)
+        if now >= tenure.ended_at + self._grace:
+            self._lose(tenure, f"{OVERDUE}: {tenure.reason}", now)
+        return tenure.is_over
 
     def give_back(self, tenure: Tenure, failed: bool, now: float) -> None:
         if self.working.get(tenure.scope) is not tenure:

@@ -30,6 +30,8 @@ _warned, _warned_of_memory = _native.new_lock(), _native.new_lock()  # the first
 class Store:
     """Has the attributes of a Cluster with one node."""
 
+    calls_back = False
+
     def __init__(self, url: object, options: Mapping[str, object], is_job: bool = False) -> None:
         if not isinstance(url, str) or not 0 < len(url) <= _MAX_URL:  # never print it, because it may hold a password
             raise ValueError("the store is empty or not text; give a URL such as postgres://USER@HOST/DATABASE")
@@ -106,10 +108,10 @@ class _Stream:
     """As much of a socket as http.client uses, on one that gevent and eventlet have not patched."""
 
     def __init__(self, plain: _socket.socket) -> None:
-        self._plain, self.sendall = plain, plain.sendall
+        self.recv, self.sendall = plain.recv, plain.sendall
 
     def makefile(self, mode: str) -> io.BufferedReader:
-        return io.BufferedReader(Reader(self._plain.recv))
+        return io.BufferedReader(Reader(self.recv))
 
     def close(self) -> None:
         """Leave the socket open, because http.client calls this before it reads the last response."""

@@ -3,8 +3,8 @@
 import atexit
 
 from . import _child, _clock
-from ._campaign import open_campaigns
 from ._errors import LeadershipError
+from ._holder import open_holders
 from ._pool import close_pools
 
 _STOP_WITHIN = 5  # seconds
@@ -21,7 +21,7 @@ def close() -> None:
 
 def end_lease(scope: str) -> None:
     """End this process's lease on scope, so that a test can see its work stop. run then campaigns again."""
-    ended = [campaign.end_lease(scope) for campaign in open_campaigns()]
+    ended = [holder.end_lease(scope) for holder in open_holders()]
     if not any(ended):
         raise LeadershipError(f"no work in this process holds a lease on {scope!r:.100}; wait until the work has started")
 
@@ -31,8 +31,8 @@ def _stop_calls() -> None:
     """Give the calls in other threads a moment to stop their work and release their scopes."""
     deadline = _clock.now() + _STOP_WITHIN
     for _ in range(2):  # a call that is stopping may still open a session
-        for campaign in (campaigns := open_campaigns()):
-            campaign.stop()
-        for campaign in campaigns:
-            campaign.monitor.wait(lambda: campaign.is_closed() or _clock.now() >= deadline)  # noqa: B023
+        for holder in (holders := open_holders()):
+            holder.stop()
+        for holder in holders:
+            holder.monitor.wait(lambda: holder.is_closed() or _clock.now() >= deadline, deadline)  # noqa: B023
     close_pools()

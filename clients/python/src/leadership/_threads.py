@@ -3,22 +3,26 @@
 import contextlib
 import functools
 import inspect
+import sys
 import threading
+import weakref
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import timedelta
 from types import TracebackType
-from typing import ParamSpec, TypeVar, Unpack
+from typing import TYPE_CHECKING, ParamSpec, TypeVar, Unpack
 
+from ._call import Call
 from ._campaign import Campaign
 from ._completion import UnfinishedWork, check_function, completed, finished
+from ._errand import Errand
 from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
 from ._lease import Lease, Outcome
+from ._native import in_background
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
-from ._turn import Turn
 from ._watch import Event, Leader, Stream, read_leader
 
 P = ParamSpec("P")
@@ -43,29 +47,61 @@ def run(scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], obje
         with campaign.serving(tenure):
             finished(work(Lease(campaign, tenure)))
 
-    with _closing(campaign, idle=inline):
+    campaign.is_inline = inline
+    try:
         campaign.start()
         while isinstance(tenure := campaign.monitor.wait(campaign.next_tenure), Tenure):
             if inline:
                 serve(tenure)
             else:
                 _serve_in_thread(campaign, tenure, serve)
+    finally:
+        campaign.has_left = True
+        if not campaign.forked:
+            campaign.close(idle=inline)
+            campaign.log_losses()
+            campaign.monitor.wait(campaign.is_closed)
+            campaign.log_losses()
     if campaign.error:
         raise campaign.error
+
+
+class _WatchedExit:
+    """Lets a lock see the end of its with statement, even if a signal handler raises before __exit__ can do anything.
+
+    The statement looks __exit__ up before it calls __enter__, and holds the only reference to the result until it ends.
+    """
+
+    def __init__(self, method: Callable[..., None]) -> None:
+        self._method = method
+
+    def __get__(self, lock: "Lock | None", owner: type | None = None) -> Callable[..., None]:
+        if lock is None:
+            return self._method
+        bound = functools.partial(self._method, lock)
+        lock._statement = weakref.ref(bound)
+        return bound
 
 
 class Lock:
     """What lead returns: a context manager, and a decorator that holds the scope during each call of a function."""
 
     def __init__(self, scope: str | Scope, options: LeadOptions) -> None:
-        self._new_block = functools.partial(_leading, scope, options)
-        self._block = self._new_block()
+        self._scope, self._options = scope, options
+        self._statement: Callable[[], object] = bool
+        self._watched: list[Callable[[], object]] = []
+        self._block = _leading(scope, options, self._watched)
 
     def __enter__(self) -> Lease:
+        if self._statement():
+            self._watched.append(self._statement)
         return self._block.__enter__()
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         self._block.__exit__(kind, error, trace)
+
+    if not TYPE_CHECKING:
+        __exit__ = _WatchedExit(__exit__)
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         if inspect.iscoroutinefunction(function):
@@ -75,7 +111,7 @@ class Lock:
 
         @functools.wraps(function)
         def locked(*args: P.args, **kwargs: P.kwargs) -> T:
-            with self._new_block():
+            with Lock(self._scope, self._options):
                 result = function(*args, **kwargs)
                 if inspect.iscoroutine(result):  # another decorator has hidden an async function
                     result.close()
@@ -96,12 +132,19 @@ def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Lock:
 
 
 @contextlib.contextmanager
-def _leading(scope: str | Scope, options: LeadOptions) -> Iterator[Lease]:
+def _leading(scope: str | Scope, options: LeadOptions, statements: list[Callable[[], object]]) -> Iterator[Lease]:
     check_names(options, LeadOptions)
-    turn = Turn(scope, options)
-    with _closing(turn.campaign, idle=True):
-        turn.start()
-        yield Lease(turn.campaign, turn.campaign.monitor.wait(turn.poll))
+    call = Call(scope, options)
+    if statements:
+        call.is_forsaken = lambda: not statements[0]()
+    try:
+        Errand(call).start()
+        lease = Lease(call, call.monitor.wait(call.poll, call.leave_by))
+        call.has_begun = True
+        yield lease
+    finally:
+        call.has_left = True
+        _leave(call)
 
 
 def once(scope: str | Scope, key: str, work: Callable[[Lease], T], **options: Unpack[JobOptions]) -> Outcome[T]:
@@ -141,12 +184,23 @@ def watch(pattern: str = "", **options: Unpack[ClusterOptions]) -> Generator[Eve
 
 
 def _run_job(job: Job, work: Callable[[Lease], T]) -> Outcome[T]:
-    with contextlib.suppress(AlreadyDone), job.confirming(), _closing(job.campaign, idle=True):
-        job.start()
-        tenure = job.campaign.monitor.wait(job.poll)
-        with job.recording(tenure):
-            return Outcome(True, completed(finished(work(Lease(job.campaign, tenure, job)))))
+    with contextlib.suppress(AlreadyDone), job.confirming():
+        try:
+            Errand(job).start()
+            tenure = job.monitor.wait(job.poll, job.leave_by)
+            with job.recording(tenure):
+                lease = Lease(job, tenure, job)
+                job.has_begun = True
+                return Outcome(True, completed(finished(work(lease))))
+        finally:
+            job.has_left = True
+            _leave(job)
     return Outcome(False, None)
+
+
+def _leave(call: Call) -> None:
+    if not (call.forked or in_background()):  # the garbage collector can end a block in any thread
+        call.monitor.wait(call.may_return, call.leave(sys.exception()))
 
 
 def _serve_in_thread(campaign: Campaign, tenure: Tenure, serve: Callable[[Tenure], None]) -> None:
@@ -161,15 +215,3 @@ def _serve_in_thread(campaign: Campaign, tenure: Tenure, serve: Callable[[Tenure
     except RuntimeError:
         campaign.give_back(tenure)
         raise
-
-
-@contextlib.contextmanager
-def _closing(campaign: Campaign, *, idle: bool) -> Iterator[None]:
-    try:
-        yield
-    finally:
-        if not campaign.forked:
-            campaign.close(idle=idle)
-            campaign.log_losses()
-            campaign.monitor.wait(campaign.is_closed)
-            campaign.log_losses()

@@ -59,4 +59,4 @@ _witnesses: dict[tuple[int, str], Witness] = {}
 
 
 def witness_at(path: str) -> Witness:
-    return _witnesses.setdefault((os.getpid(), path), Witness(path))
+    return _witnesses.get(key := (os.getpid(), path)) or _witnesses.setdefault(key, Witness(path))

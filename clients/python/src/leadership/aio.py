@@ -4,14 +4,18 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from datetime import timedelta
 from typing import Any, ParamSpec, TypeVar, Unpack, cast
 
 from . import _testing
+from ._call import Call
 from ._campaign import Campaign
 from ._completion import check_function, completed_async, finished
+from ._errand import Errand
 from ._errors import LeaseEnded
+from ._holder import Holder
 from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
@@ -20,7 +24,6 @@ from ._monitor import in_this_loop
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
-from ._turn import Turn
 from ._watch import Event, Leader, Stream, read_leader
 
 __all__ = ["Lease", "close", "lead", "leader", "once", "once_per", "run", "watch"]
@@ -58,12 +61,19 @@ async def run(
         if not task.cancelled() and task.exception():
             campaign.stop(task.exception())
 
-    async with _closing(campaign, idle=False):
+    try:
         campaign.start()
         while isinstance(tenure := await campaign.monitor.wait_async(campaign.next_tenure), Tenure):
             task = asyncio.create_task(serve(tenure), name=f"leader of {tenure.scope}")
             tasks.add(task)
             task.add_done_callback(functools.partial(forget, tenure))
+    finally:
+        campaign.has_left = True
+        if not campaign.forked:  # its threads close it even if this wait is cancelled
+            campaign.close(idle=False)
+            campaign.log_losses()
+            await campaign.monitor.wait_async(campaign.is_closed)
+            campaign.log_losses()
     if campaign.error:
         raise campaign.error
 
@@ -82,12 +92,16 @@ def _needs_scope(make: Callable[P, T]) -> Callable[P, T]:
 async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncIterator[Lease]:
     """Like leadership.lead. When the lease ends, the block is cancelled, and the with statement raises LeaseEnded."""
     check_names(options, LeadOptions)
-    turn = Turn(scope, options)
-    async with _closing(turn.campaign, idle=True):
-        turn.start()
-        tenure = await turn.campaign.monitor.wait_async(turn.poll)
-        async with _cancelling(turn.campaign, tenure):
-            yield Lease(turn.campaign, tenure)
+    call = Call(scope, options)
+    try:
+        Errand(call).start()
+        tenure = await call.monitor.wait_async(call.poll, call.leave_by)
+        async with _cancelling(call, tenure):
+            call.has_begun = True
+            yield Lease(call, tenure)
+    finally:
+        call.has_left = True
+        await _leave(call)
 
 
 async def once(scope: str | Scope, key: str, work: Callable[[Lease], Awaitable[T]], **options: Unpack[JobOptions]) -> Outcome[T]:
@@ -129,13 +143,23 @@ async def close() -> None:
 
 async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T]:
     with contextlib.suppress(AlreadyDone), job.confirming():
-        async with _closing(job.campaign, idle=True):
-            job.start()
-            tenure = await job.campaign.monitor.wait_async(job.poll)
+        try:
+            Errand(job).start()
+            tenure = await job.monitor.wait_async(job.poll, job.leave_by)
             with job.recording(tenure):
-                async with _cancelling(job.campaign, tenure):
-                    return Outcome(True, await completed_async(await _call(work, Lease(job.campaign, tenure, job))))
+                async with _cancelling(job, tenure):
+                    lease = Lease(job, tenure, job)
+                    job.has_begun = True
+                    return Outcome(True, await completed_async(await _call(work, lease)))
+        finally:
+            job.has_left = True
+            await _leave(job)
     return Outcome(False, None)
+
+
+async def _leave(call: Call) -> None:
+    if not (call.forked or isinstance(sys.exception(), GeneratorExit)):  # a coroutine that is being closed cannot wait
+        await call.monitor.wait_async(call.may_return, call.leave(sys.exception()))
 
 
 async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
@@ -149,7 +173,7 @@ async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
 
 
 @contextlib.asynccontextmanager
-async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]:
+async def _cancelling(holder: Holder, tenure: Tenure) -> AsyncIterator[None]:
     """Cancel the block when the leadership ends, and turn that cancellation into LeaseEnded."""
     task, timeout, active = asyncio.current_task(), asyncio.timeout(None), True
     assert task
@@ -161,7 +185,7 @@ async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]
 
     try:
         async with timeout:
-            with campaign.monitor.lock:
+            with holder.monitor.lock:
                 tenure.on_end.append(in_this_loop(cancel))
                 if tenure.reason:
                     cancel()
@@ -178,16 +202,3 @@ async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]
         active = False
         if timeout.expired() or task.cancelling() > earlier:
             tenure.told, tenure.reason = True, tenure.reason or "the task was cancelled"
-
-
-@contextlib.asynccontextmanager
-async def _closing(campaign: Campaign, *, idle: bool) -> AsyncIterator[None]:
-    """Close the campaign at the end. Its threads finish that even if this wait is cancelled."""
-    try:
-        yield
-    finally:
-        if not campaign.forked:
-            campaign.close(idle=idle)
-            campaign.log_losses()
-            await campaign.monitor.wait_async(campaign.is_closed)
-            campaign.log_losses()

@@ -1,0 +1,154 @@
+import type { Opened, Outcome, TakeAnswer, TakeRequest } from './api.js'
+import { cleanUp } from './clean-up.js'
+import { isRefused, Refused, Unavailable } from './errors.js'
+import { warnOfShortTtl } from './member.js'
+import { Nodes } from './nodes.js'
+import type { Pool } from './pool.js'
+import type { Stand } from './scope.js'
+import type { Settings } from './settings.js'
+import { unstarted, type Offer, type Seat, type SharedSession } from './shared-session.js'
+import { idle, jitter, onAbort, toDuration, untilAny } from './time.js'
+
+export const takePath = '/control/jobs/take'
+
+const minSize = 64 // bytes of a session's room
+const recordWithin = 60_000
+
+/** What one job or lock has in the registry: a seat in a session, a candidacy, a leadership and a run. */
+export class Claim {
+  readonly nodes: Nodes
+  seat: Seat | undefined
+  readonly #size: number
+  #patience = recordWithin
+
+  constructor(private readonly settings: Settings, private readonly pool: Pool, private readonly scope: string, readonly wish: Stand) {
+    this.#size = Math.max(minSize, Buffer.byteLength(JSON.stringify(Object.values(wish.selector))))
+    this.nodes = new Nodes(settings, { uses: pool.sockets })
+  }
+
+  /** The sessions under which a run may begin. */
+  get sessions(): number[] {
+    return this.pool.usable(this.#size).map(shared => shared.opened.session)
+  }
+
+  /** Asks for the scope. If the answer is run, the call has a seat. */
+  async take(request: TakeRequest, giveUp: AbortSignal): Promise<TakeAnswer> {
+    const { pool, scope, nodes } = this, offer: Offer = { scope, size: this.#size, opening: pool.opening }
+    // Each attempt lists the sessions again, so that no run begins under a lease that has lapsed meanwhile.
+    const sessions = { toJSON: () => pool.usable(this.#size).map(shared => shared.include(offer)) }
+    const open = request.open && { ...request.open, requestId: offer.opening }
+    let answer
+    pool.offers.add(offer)
+    try {
+      answer = await nodes.command<TakeAnswer>(takePath, { ...request, sessions, open }, giveUp)
+      const shared = answer.session && pool.sessionOf(this.settings, answer.session, offer.opening)
+      if (shared && answer.next === 'run') this.#sit(shared, scope, { fence: answer.fenceToken, hasRun: !request.lock })
+      return answer
+    } finally {
+      if (!answer || answer.next === 'take') pool.spendOpening(offer.opening) // it may have opened a session that is of no use
+      pool.offers.delete(offer)
+      for (const shared of pool.sessions.values()) shared.exclude(offer, !answer && nodes.inDoubt)
+    }
+  }
+
+  #sit(shared: SharedSession, scope: string, has: Partial<Seat> = {}): Seat {
+    const { settings } = this, won = new AbortController()
+    const seat = this.seat = { shared, scope, size: this.#size, log: settings.log, won, stands: false, fence: 0, hasRun: false, ...has }
+    if (settings.store) this.#patience = Math.max(this.#patience, shared.session.ttl) // a long lease is meant to outlast an outage
+    shared.add(seat)
+    warnOfShortTtl(settings, shared.opened)
+    return seat
+  }
+
+  /** Takes a seat in a session, which is opened if necessary. A candidate must not have a job's long lease. */
+  async join(campaigns: boolean, giveUp: AbortSignal): Promise<Seat> {
+    const { pool, settings } = this, ttl = toDuration(settings.ttl), scope = campaigns ? this.scope : ''
+    while (!giveUp.aborted) {
+      const shared = pool.usable(this.#size).find(({ session }) => !campaigns || toDuration(session.ttl) === ttl)
+      if (shared) return this.#sit(shared, scope)
+      if (!pool.opened.aborted) {
+        await idle(Infinity, pool.opened, giveUp)
+        continue
+      }
+      const opener = pool.beginOpening()
+      try {
+        const body = { ...await this.identity(giveUp), stands: campaigns ? [this.wish] : [], base: 1, ttl }
+        const opened = await this.nodes.command<Opened>('/control/sessions', body, giveUp, ['process'])
+        return this.#sit(pool.sessionOf(settings, opened), scope, { stands: campaigns })
+      } finally {
+        opener.abort('opened')
+      }
+    }
+    throw new Unavailable('no session was opened in time')
+  }
+
+  /** Like {@link Settings.identity}, whose bearer function may hang. */
+  identity(giveUp: AbortSignal): Promise<object> {
+    return new Promise((resolve, reject) => {
+      const forget = onAbort(giveUp, () => { reject(new Unavailable('the bearer function has not returned')) })
+      this.settings.identity().finally(forget).then(resolve, reject)
+    })
+  }
+
+  async stand(seat: Seat, giveUp: AbortSignal): Promise<void> {
+    const { shared } = seat
+    if (seat.stands) return
+    try {
+      await shared.command(this.nodes, 'stand', { ...this.wish, base: shared.session.grants.cursor }, giveUp)
+      seat.stands = true
+    } catch (error) {
+      seat.stands = this.nodes.inDoubt
+      if (seat.stands) shared.retire()
+      if (!isRefused(error, 'session-ended', 'not-found')) throw error
+    }
+  }
+
+  /** Gives up the seat. A run whose work has not begun gets its attempt back. If that fails, the session does it later, or closes. */
+  async release(): Promise<void> {
+    const { seat } = this
+    if (seat?.hasRun) await this.giveBack(seat.fence)
+    else if (seat) await cleanUp(this.#patience, late => untilAny([late, seat.shared.session.ended], giveUp => this.#vacate(seat, giveUp)))
+      .catch(() => undefined)
+  }
+
+  async giveBack(fenceToken: number): Promise<void> {
+    await this.report({ scope: this.scope, fenceToken, ...unstarted }).catch(() => undefined)
+  }
+
+  /** Records a result and releases the scope, in one log entry. Any session of the member can do that until another run begins. */
+  report(outcome: Outcome): Promise<void> {
+    return cleanUp(this.#patience, async giveUp => {
+      for (;;) {
+        let { seat } = this
+        try {
+          await this.#vacate(seat ??= await this.join(false, giveUp), giveUp, outcome)
+          return
+        } catch (error) {
+          const hasLapsed = error instanceof Refused && seat?.scope && !seat.shared.session.valid()
+          if (isRefused(error, 'limit') && outcome.succeeded) await idle(jitter(1000), giveUp)
+          else if (!isRefused(error, 'session-ended') && !hasLapsed) throw error
+        }
+      }
+    })
+  }
+
+  // It withdraws first, so that the session is not elected again.
+  async #vacate(seat: Seat, giveUp: AbortSignal, outcome?: Outcome): Promise<void> {
+    const { shared } = seat, { grants } = shared.session
+    let revision: number | undefined
+    this.seat = undefined
+    try {
+      if (seat.stands) {
+        await shared.command(this.nodes, 'withdraw', { selector: this.wish.selector, base: grants.cursor }, giveUp)
+          .catch((error: unknown) => { if (!(error instanceof Refused)) throw error }) // it has no candidacy, or the session has ended
+        seat.stands = false
+      }
+      const claim = { scope: seat.scope, fenceToken: seat.fence }, request = outcome ? { finished: [outcome] } : { givenUp: [claim] }
+      if (seat.fence) grants.spend(claim, Infinity)
+      if (outcome || seat.fence) revision = await shared.resign(this.nodes, request, giveUp)
+    } finally {
+      if (seat.stands) shared.retire()
+      shared.remove(seat, revision)
+    }
+  }
+}

@@ -1,0 +1,298 @@
+// The service decides whether the caller takes, watches or campaigns, and says why it waits (leadership_run.proto).
+import { randomUUID } from 'node:crypto'
+import type { Obstacle, Outcome, Permission, TakeAnswer, TakeRequest } from './api.js'
+import { Claim, takePath } from './claim.js'
+import { Busy, GaveUp, isRefused, LeadershipError, Unavailable } from './errors.js'
+import { ifSet, type Key } from './key.js'
+import { leaderOf, ledBy } from './leaders.js'
+import type { Leadership } from './leadership.js'
+import { longPoll, Nodes } from './nodes.js'
+import { askKey, ofBegin } from './old-nodes.js'
+import type { LeadOptions } from './options.js'
+import { Pool } from './pool.js'
+import type { Stand } from './scope.js'
+import type { Session } from './session.js'
+import type { Settings } from './settings.js'
+import type { Seat } from './shared-session.js'
+import { afterIdle, idle, jitter, now, onAbort, toDuration, untilAny } from './time.js'
+
+const pollEvery = 250, reportEvery = 2000, retryAfter = 1000
+const firstPause = 10 // before a call that must not wait asks why it does
+const watchAfter = 1000 // a job that gets its turn sooner does not watch, because cancelling that costs a connection
+const standAfter = 500 // priorities and rebalancing move a lock only if its holder campaigns
+const vacant = 'no leader has been elected yet'
+
+let arrivals = 0
+
+/** What the caller of a job or lock wants. */
+export interface Wish {
+  scope: string
+  stand: Stand
+  waits: boolean
+  options: LeadOptions
+  /** Aborted when no further wait may begin. A pending request may still win the scope. */
+  over: AbortSignal
+  /** Aborted when the caller no longer wants the scope. */
+  left: AbortSignal
+  endWait(error: unknown): void
+}
+
+/** A leadership whose work can start. */
+export interface Begun {
+  leadership: Leadership
+  session: Session
+  permission: Permission
+}
+
+/** Serves one job or lock: it gets the scope and cleans up, also after the caller has left. It does not keep the process alive. */
+export class Errand {
+  readonly arrival = arrivals++
+  readonly #pool: Pool
+  readonly #claim: Claim
+  readonly #callId = randomUUID()
+  #obstacle: Obstacle | undefined
+  #busy: Error | undefined
+  #watching: AbortController | undefined
+  #cancelReport: (() => void) | undefined
+  #runs = 0 // that this call has asked to begin
+  #pending: Promise<unknown> | undefined // the requests that were started while the work ran
+  #isLeaving = false
+
+  /** The caller must in the end call {@link finish}. */
+  constructor(private readonly settings: Settings, private readonly wish: Wish, private readonly key: Key | undefined) {
+    this.#pool = Pool.enter(settings, wish.stand.priority)
+    this.#claim = new Claim(settings, this.#pool, wish.scope, wish.stand)
+  }
+
+  /** Why the call waits, if that is known. */
+  get why(): string {
+    return this.#claim.nodes.trouble || (this.#obstacle?.detail ?? '')
+  }
+
+  get #first(): Errand {
+    return this.#pool.lines.first(this.wish.scope) ?? this
+  }
+
+  get #hasLeft(): boolean {
+    return this.#isLeaving || this.wish.left.aborted
+  }
+
+  /** Resolves when the work can start, or throws the reason not to wait. That is Unavailable once the wait is over. */
+  async acquire(): Promise<Begun> {
+    const { over } = this.wish, early = Number(this.key?.periodStart) - Date.now()
+    if (early > 0) await idle(early, over)
+    if (this.key) this.#report(this.key, '')
+    try {
+      for (let step = 'take'; !over.aborted;) {
+        const obstacle = this.#obstacle?.detail, again = now() + pollEvery
+        const next = await (step === 'take' ? this.#take() : step === 'watch' ? this.#watch(longPoll.wait) : this.#campaign())
+          .catch((error: unknown) => this.#outwaitLimit(error).then(() => step))
+        if (typeof next !== 'string') return next
+        await this.#claim.release()
+        if (next === step && this.#obstacle?.detail === obstacle) await idle(again - now(), over)
+        step = next
+      }
+      throw new Unavailable('the wait has ended')
+    } finally {
+      this.#cancelReport?.()
+      this.#watching?.abort('decided')
+    }
+  }
+
+  /** Waits for the work. If it outlasts its leadership, the next call gets the scope meanwhile. */
+  async hold({ leadership, session }: Begun, work: Promise<unknown>): Promise<void> {
+    const claim = this.#claim, { seat } = claim
+    if (!seat) return
+    seat.hasRun = false // its attempt counts now
+    const release = (): void => {
+      this.#isLeaving = true
+      this.#pending = Promise.resolve(this.#pending).then(() => claim.release()).then(() => { this.#pool.lines.leave(seat.scope, this) })
+    }
+    const stand = (): void => { if (leadership.held()) this.#pending = claim.stand(seat, leadership.stopped).catch(() => undefined) }
+    const cancels = this.key ? [] : [afterIdle(standAfter, stand)]
+    // The work has the rest of the lease to stop (stop-first).
+    cancels.push(onAbort(leadership.lost, () => cancels.push(afterIdle(session.ended.aborted ? session.expiry - now() : 0, release))))
+    if (!await leadership.outlast(work, this.settings.grace)) release()
+    for (const cancel of cancels) cancel()
+  }
+
+  /** Releases everything. It rejects if the outcome of a job was not recorded. */
+  async finish(outcome?: Outcome): Promise<void> {
+    this.#isLeaving = true
+    try {
+      await this.#pending
+      await (outcome ? this.#claim.report(outcome) : this.#claim.release())
+    } finally {
+      this.#pool.lines.leave(this.wish.scope, this)
+      this.#pool.leave()
+    }
+  }
+
+  async #outwaitLimit(error: unknown): Promise<void> {
+    if (!isRefused(error, 'limit')) throw error
+    const isKnown = this.#obstacle?.kind === 'limited'
+    this.#note({ kind: 'limited', detail: error.message }, false, { cause: error })
+    if (!isKnown) this.settings.log(`cannot open a session yet; retrying: ${error.message}`)
+    await idle(jitter(retryAfter), this.wish.over)
+  }
+
+  // Remembers why the call waits, and throws that if it must not wait.
+  #note(obstacle: Obstacle | undefined, stops: boolean, more?: ErrorOptions): void {
+    const { scope, waits, options } = this.wish
+    const { kind, detail } = this.#obstacle = obstacle ?? { kind: 'led', detail: stops ? 'another process leads it' : vacant }
+    if (waits || !stops && kind !== 'limited') return
+    if (kind !== 'led') throw new GaveUp(`gave up on ${scope}: ${detail}`, more)
+    const why = `${scope} is busy: ${detail}`
+    throw this.#busy = options.wait === false ? new Busy(why) : new GaveUp(`gave up after 0 ms: ${why}`)
+  }
+
+  // Sends TakeRun. With `wait`, it only watches.
+  async #ask(wait?: string): Promise<TakeAnswer> {
+    const { key, settings, wish: { scope, stand, waits, options, over, left } } = this, claim = this.#claim, since = key?.due.revision
+    const request: TakeRequest = {
+      ...key ? { ...key.fields, ...key.times, since } : { scope, lock: true },
+      callId: this.#callId, stand, timeout: ifSet(options.timeout), noWait: !waits, fixedTtl: settings.fixedTtl, shareSession: true,
+      open: { ...await claim.identity(left), ttl: toDuration(settings.ttl), base: since || 1 },
+    }
+    const send = (fields: TakeRequest): Promise<TakeAnswer> => !wait ? claim.take(fields, left) : claim.nodes.insist({
+      path: takePath, body: { ...fields, sessions: claim.sessions, requestId: randomUUID(), wait },
+      timeout: longPoll.timeout, cancel: [over],
+    }, over)
+    const answer = await this.#pool.oldNodes.take(request, send, key && (() => askKey(claim.nodes, key, wait === longPoll.wait, over)))
+    const { next, fenceToken } = answer
+    if (key && fenceToken && next !== 'run') await claim.giveBack(fenceToken) // an earlier attempt began a run, which has ended
+    key?.accept(answer)
+    this.#note(answer.obstacle, next === 'stop')
+    if (['run', 'take', 'watch', 'campaign'].includes(next)) return answer
+    throw new LeadershipError(`the cluster tells this call to "${next.slice(0, 40)}"; upgrade this package`)
+  }
+
+  async #take(): Promise<Begun | string> {
+    if (!await this.#awaitTurn()) {
+      const next = await this.#watch('0.001s')
+      return next === 'take' && !this.settings.store ? 'campaign' : next
+    }
+    const answer = await this.#ask(), { seat, nodes } = this.#claim, { left } = this.wish
+    if (!seat) return answer.next
+    const { session } = seat.shared, revision = Math.max(answer.revision ?? 0, answer.session?.revision ?? 0)
+    this.#obstacle = { kind: 'vacant', detail: 'its lease is not confirmed yet' }
+    await idle(Infinity, session.ready, session.ended, left)
+    if (left.aborted) return 'take'
+    if (answer.grant) session.adopt(answer.grant, revision)
+    await idle(pollEvery, seat.won.signal, session.ended, left) // the view is on its way, unless the run was lost
+    if (!seat.leadership) await session.catchUp(revision, nodes, left)
+    if (session.failure) throw session.failure
+    if (seat.leadership?.held()) return { leadership: seat.leadership, session, permission: answer }
+    seat.shared.stop()
+    await this.#claim.release()
+    await idle(retryAfter, seat.shared.closed) // unless other calls still use it
+    return 'take'
+  }
+
+  // Resolves to false if a job should watch its key, because another call of this process keeps the turn.
+  async #awaitTurn(): Promise<boolean> {
+    const { scope, waits, over } = this.wish, turn = this.#pool.lines.enter(scope, this)
+    if (!this.key) await this.#waitFor(turn)
+    while (!turn.aborted) {
+      const ahead = this.#first
+      this.#obstacle ??= { kind: 'led', detail: 'another call of this process is ahead in line' }
+      await idle(waits || ahead.#hasLeft ? watchAfter : 0, turn, over)
+      if (over.aborted || this.#first === ahead && !ahead.#hasLeft) return false
+    }
+    return true
+  }
+
+  async #watch(wait: string): Promise<string> {
+    if (wait === longPoll.wait) this.#pool.lines.leave(this.wish.scope, this) // the service keeps the call's place
+    return (await this.#ask(wait)).next
+  }
+
+  async #campaign(): Promise<Begun | string> {
+    const { key, wish: { scope, waits, over } } = this, claim = this.#claim, turn = this.#pool.lines.enter(scope, this)
+    if (key && waits && !this.#watching) void this.#watchKey(key) // a caller that does not wait must supersede nobody
+    try {
+      await this.#waitFor(turn)
+      const seat = await claim.join(true, over), { session } = seat.shared
+      await untilAny([over, session.ended], giveUp => claim.stand(seat, giveUp))
+        .catch((error: unknown) => { if (session.valid()) throw error })
+      await idle(Infinity, session.ready, session.ended, this.wish.left)
+      await this.#waitFor(seat.won.signal, session.ended)
+      if (session.failure) throw session.failure
+      const { leadership } = seat, permission = leadership?.held() && (key ? await this.#begin(seat, leadership, key) : {})
+      return permission && leadership?.held() ? { leadership, session, permission } : 'campaign'
+    } catch (error) {
+      if (key && error === this.#busy) key.accept(await askKey(claim.nodes, key, false, over)) // the other leader may have completed it
+      throw error
+    }
+  }
+
+  // Waits in line or as a candidate. It asks for the reason only if the log or an error needs it.
+  async #waitFor(...goals: AbortSignal[]): Promise<void> {
+    const { waits, over, left } = this.wish, isDecided = (): boolean => left.aborted || goals.some(goal => goal.aborted)
+    let pause = !waits ? firstPause : this.key ? 0.75 * reportEvery : Infinity // just before the first report
+    for (let isLast = false; !isLast; pause = Math.min(2 * pause, waits ? reportEvery : retryAfter)) {
+      await idle(pause, over, ...goals)
+      if (isDecided()) break
+      const linearizable = (isLast = over.aborted) || !waits
+      await untilAny([left, ...goals], decided => this.#explain(decided, linearizable))
+        .catch((error: unknown) => { if (!waits && !(error instanceof Unavailable)) throw error })
+    }
+    if (left.aborted || !isDecided()) throw new Unavailable('the wait has ended')
+  }
+
+  #asObstacle(): Obstacle | undefined {
+    const leadership = this.#claim.seat?.leadership
+    if (leadership) return { kind: 'led', detail: `it is ${ledBy(leaderOf(leadership.token))}` }
+    return this.#obstacle?.kind === 'limited' && !this.#claim.seat ? this.#obstacle : undefined
+  }
+
+  async #explain(giveUp: AbortSignal, linearizable: boolean): Promise<void> {
+    const first = this.#first, { seat } = first.#claim, local = first.#asObstacle()
+    if (first.#hasLeft) return // its scope is about to be free
+    if (local) this.#note(local, true)
+    if (local || !seat?.stands) return
+    const { reason, stop = false } = await this.#pool.oldNodes.explain({ nodes: this.#claim.nodes, seat, linearizable, giveUp })
+    if (!giveUp.aborted && !seat.fence && seat.shared.session.valid()) this.#note(reason, stop)
+  }
+
+  // Ends a candidate's wait as soon as the key must not run.
+  async #watchKey(key: Key): Promise<void> {
+    const { signal } = this.#watching = new AbortController(), nodes = new Nodes(this.settings, { uses: this.#pool.sockets })
+    try {
+      for (let next = this.#obstacle?.detail === vacant && this.#first === this ? now() + watchAfter : 0; ;) {
+        await idle(next - now(), signal)
+        next = now() + retryAfter
+        const runs = this.#runs, answer = await askKey(nodes, key, true, signal)
+        if (runs === this.#runs && !this.#claim.seat?.hasRun) key.accept(answer) // otherwise it may describe the caller's own run
+      }
+    } catch (error) {
+      if (!signal.aborted) this.wish.endWait(error)
+    }
+  }
+
+  // Asks whether an elected candidate may run its key. Resolves to undefined if the leadership has ended.
+  async #begin(seat: Seat, leadership: Leadership, key: Key): Promise<Permission | undefined> {
+    const body = { ...leadership.claim, ...key.fields, ...key.times, since: key.due.revision }, { nodes } = this.#claim
+    seat.hasRun = true
+    this.#runs++
+    try {
+      const answer = await untilAny([this.wish.left, leadership.stopped], giveUp =>
+        seat.shared.command<Permission & { completed: boolean, verdict?: string }>(nodes, 'begin', body, giveUp, ofBegin))
+      if (answer.completed) throw key.errorOf(answer.verdict || 'completed')
+      return answer
+    } catch (error) {
+      seat.hasRun = nodes.inDoubt
+      if (error instanceof Unavailable || isRefused(error, 'not-leader', 'session-ended', 'not-found')) return undefined
+      throw error
+    }
+  }
+
+  // Logs each obstacle of a job that lasts.
+  #report(key: Key, told: string): void {
+    this.#cancelReport = afterIdle(reportEvery, () => {
+      const obstacle = this.#obstacle?.detail ?? 'no answer has come yet'
+      if (obstacle !== told && !this.#hasLeft) this.settings.log(`waiting to run ${key.fields.key} of ${this.wish.scope}: ${obstacle}`)
+      this.#report(key, obstacle)
+    })
+  }
+}

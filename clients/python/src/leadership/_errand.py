@@ -1,0 +1,299 @@
+"""The task that serves one job or lock: it gets the scope, waits for the work, and cleans up, also after the caller has left.
+
+The service decides whether the caller takes, watches or campaigns, and says why it waits (leadership_run.proto).
+"""
+
+import contextlib
+import itertools
+import math
+import secrets
+import time
+
+from . import _clock, _old_nodes
+from ._call import Call
+from ._campaign import LONG_POLL, SESSION_IS_OVER
+from ._claim import TAKE, Claim
+from ._errors import Busy, Refused
+from ._key import Key
+from ._loop import Condition, until
+from ._native import deliver
+from ._nodes import Overloaded, Unavailable, log
+from ._options import Json
+from ._shared_session import UNSTARTED, Seat
+
+_POLL_EVERY, _REPORT_EVERY, _RETRY_AFTER = 0.25, 2, 1  # seconds
+_FIRST_PAUSE = 0.01  # seconds before a call that must not wait asks why it does
+_WATCH_AFTER = 1  # seconds; a job that gets its turn sooner does not watch, because aborting that costs a connection
+_STAND_AFTER = 0.5  # seconds; priorities and rebalancing move a lock only if its holder campaigns
+_VACANT = "no leader has been elected yet"
+_LOCAL = "it is led by another call of this process"
+
+_arrivals = itertools.count()
+
+
+class Errand:
+    def __init__(self, call: Call) -> None:
+        self.call, self._pool, self._claim, self.arrival = call, call.pool, Claim(call), next(_arrivals)
+        self._link, self._id = self._claim.link, secrets.token_hex(16)
+        self._obstacle = self._told = ""
+        self._report_at = math.inf
+        self._watches_key = False
+
+    def start(self) -> None:
+        """This is the only method that the caller's thread runs."""
+        with self._pool.gate, self._pool.lock:
+            self._pool.loop.spawn(self._run, self.call.monitor)
+            self.call.is_done = False
+            self.call.register()
+
+    def wake(self) -> None:
+        self.call.monitor.notify()
+
+    def tick(self, now: float) -> None:
+        """Log each obstacle of a job that lasts."""
+        call = self.call
+        call.tick(now)
+        if call.key and now >= self._report_at and not (call.tenure or self._is_unwanted()):
+            self._report_at, obstacle = now + _REPORT_EVERY, self._obstacle or "no answer has come yet"
+            if obstacle != self._told:
+                self._told = obstacle
+                deliver(log.warning, "waiting to run %s of %s: %s", call.key.name, call.scope, obstacle)
+
+    def _is_unwanted(self) -> bool:
+        return self.call.has_left or self.call.state.stopping
+
+    def _is_over(self) -> bool:
+        return self._is_unwanted() or (self.call.deadline < math.inf and _clock.now() >= self.call.deadline)
+
+    def _has_turn(self) -> bool:
+        return self._pool.lines.first(self.call.scope) is self
+
+    async def _run(self) -> None:
+        call, pool = self.call, self._pool
+        pool.errands.add(self)
+        call.obstacle = lambda: self._link.trouble or self._obstacle
+        for step in self._acquire, self._hold, self._finish:
+            try:
+                await step()
+            except Exception as error:
+                call.stop(error)
+        pool.lines.leave(call.scope, self)
+        pool.errands.remove(self)
+        pool.used, call.is_done, call.obstacle = _clock.now(), True, call.obstacle().__str__
+        call.unregister()
+        self.wake()
+
+    async def _acquire(self) -> None:
+        """Return when the caller has its leadership or has given up, or raise the reason not to wait."""
+        call, step = self.call, "take"
+        if call.key and call.key.period_start:
+            await until(self._is_over, _clock.now() + call.key.period_start.timestamp() - time.time())
+        self._report_at = _clock.now() + _REPORT_EVERY
+        while not (call.tenure or self._is_over()):
+            before, again = (step, self._obstacle), _clock.now() + _POLL_EVERY
+            try:
+                step = await {"take": self._take, "watch": self._watch, "campaign": self._campaign}[step]()
+            except Unavailable as error:
+                again += LONG_POLL if isinstance(error, Overloaded) else 0
+                if self._link.limit:
+                    self._note({"kind": "limited", "detail": self._link.limit}, stops=False)
+                    again += _RETRY_AFTER
+            if call.tenure:
+                return
+            if not self._is_over():
+                await self._claim.release()
+            if (step, self._obstacle) == before:
+                await until(self._is_over, again)
+        call.stop()
+
+    def _note(self, obstacle: Json | None, *, stops: bool) -> None:
+        """Remember why the call waits, and raise that if it must not wait."""
+        call, kind = self.call, (obstacle or {}).get("kind", "led")
+        self._obstacle = obstacle["detail"] if obstacle else "another process leads it" if stops else _VACANT
+        if not call.waits and (stops or kind == "limited"):
+            raise Busy(f"{call.scope} is busy: {self._obstacle}") if kind == "led" else call.gave_up(self._obstacle)
+
+    async def _ask(self, wait: float) -> Json:
+        """Send TakeRun, which only watches if wait is positive."""
+        call, link = self.call, self._link
+        work: Json = call.key.fields | call.times if call.key else {"scope": call.scope, "lock": True}
+        request = {**work, **call.terms, "callId": self._id, "stand": call.stand, "shareSession": True}
+        request |= self._claim.session_fields(work.get("since") or 1)
+
+        async def send(request: Json) -> Json:
+            if not wait:
+                return await self._claim.take(request, self._is_unwanted)
+            return await link.send(TAKE, {**request, "requestId": secrets.token_hex(16), "wait": f"{wait}s"}, self._is_over, wait)
+
+        answer = await self._pool.old_nodes.take(request, send, lambda: _old_nodes.ask_key(link, call.key, wait, self._is_over))
+        if answer["next"] != "run" and answer.get("fenceToken") and call.key:  # an earlier attempt began a run, which has ended
+            await self._claim.report(answer["fenceToken"], UNSTARTED)
+        if call.key:
+            call.key.accept(answer)
+        self._note(answer.get("obstacle"), stops=answer["next"] == "stop")
+        if answer["next"] not in ("run", "take", "watch", "campaign"):
+            raise Refused("invalid", f"the cluster tells this call to {answer['next'][:40]!r}; upgrade this package")
+        return answer
+
+    async def _take(self) -> str:
+        if not await self._await_turn():
+            step = await self._watch(0.001)
+            return "campaign" if step == "take" and not self._pool.is_direct else step
+        answer = await self._ask(0)
+        if not (seat := self._claim.seat):
+            return str(answer["next"])
+        self._obstacle, own = "its lease is not confirmed yet", seat.session
+        await until(lambda: own.ended or (own.has_view and own.until) or self._is_unwanted())
+        if not await self._hand_over(seat, answer) and not self._is_unwanted():
+            seat.shared.stop()
+            await self._claim.release()
+            await until(seat.shared.is_closed, _clock.now() + _RETRY_AFTER)  # unless other calls still use it
+        return "take"
+
+    async def _await_turn(self) -> bool:
+        """Return false if a job should watch its key, because another call of this process keeps the turn."""
+        call, lines = self.call, self._pool.lines
+        lines.enter(call.scope, self)
+        if not call.key:
+            await self._wait_for(self._has_turn)
+        while (ahead := lines.first(call.scope)) and ahead is not self:
+            self._obstacle = self._obstacle or "another call of this process is ahead in line"
+            patience = _WATCH_AFTER if call.waits or ahead.call.has_left else 0
+            await until(lambda: self._has_turn() or self._is_over(), min(_clock.now() + patience, call.deadline))
+            if self._is_over() or (lines.first(call.scope) is ahead and not ahead.call.has_left):
+                return False
+        return True
+
+    async def _watch(self, wait: float = LONG_POLL) -> str:
+        if wait == LONG_POLL:  # the service keeps the call's place
+            self._pool.lines.leave(self.call.scope, self)
+        return str((await self._ask(wait))["next"])
+
+    async def _campaign(self) -> str:
+        call, claim = self.call, self._claim
+        self._pool.lines.enter(call.scope, self)
+        if (key := call.key) and call.waits and not self._watches_key:  # a caller that will not wait must supersede nobody
+            self._watches_key = True
+            self._pool.loop.spawn(lambda: self._watch_key(key), call.monitor)
+        try:
+            await self._wait_for(self._has_turn)
+            await claim.stand(seat := await claim.join(call.scope, self._is_over), self._is_over)
+            await self._wait_for(lambda: seat.session.ended or (seat.fence and seat.session.until))
+        except Busy:
+            if key:  # the other leader may have completed it
+                key.accept(await _old_nodes.ask_key(self._link, key, 0, self._is_over))
+            raise
+        if self._may_start(seat) and (permit := await self._begin(seat, key) if key else {"fenceToken": seat.fence}):
+            await self._hand_over(seat, permit)
+        return "campaign"
+
+    async def _wait_for(self, reached: Condition) -> None:
+        """Wait in line or as a candidate. Ask for the reason only if the log or an error needs it."""
+        call = self.call
+        pause = _FIRST_PAUSE if not call.waits else _REPORT_EVERY if call.key else math.inf
+
+        def is_decided() -> object:
+            return reached() or self._is_unwanted()
+
+        due = _clock.now() + pause * 0.75  # just before the report
+        while not await until(is_decided, min(due, call.deadline)):
+            is_last = self._is_over()
+            with contextlib.suppress(Unavailable, *([Refused] if call.waits else [])):
+                await self._explain(is_decided, linearizable=is_last or not call.waits)
+            if is_last:
+                break
+            pause = pause if call.waits else min(2 * pause, _RETRY_AFTER)
+            due = _clock.now() + pause
+        if self._is_unwanted() or not reached():
+            raise Unavailable("the call has ended")
+
+    async def _explain(self, is_decided: Condition, *, linearizable: bool) -> None:
+        first = self._pool.lines.first(self.call.scope) or self
+        if first.call.has_left:  # its scope is about to be free
+            return
+        if first.call.tenure:
+            self._note({"kind": "led", "detail": _LOCAL}, stops=True)
+        elif first is not self and first._link.limit:
+            self._note({"kind": "limited", "detail": first._link.limit}, stops=True)
+        elif (seat := first._claim.seat) and seat.stands and not seat.fence:
+            asker = _old_nodes.Asker(self._link, is_decided, self.call.scope, seat.shared.request["memberId"], seat.shared.id)
+            answer = await self._pool.old_nodes.explain(asker, linearizable)
+            if not (is_decided() or seat.fence or seat.session.ended):
+                self._note(answer.get("reason"), stops=answer.get("stop", False))
+
+    async def _watch_key(self, key: Key) -> None:
+        """End a candidate's wait as soon as the key must not run."""
+        link = self._pool.link()
+
+        def has_ended() -> object:
+            return self.call.tenure or self._is_unwanted()
+
+        again = _clock.now() + (_WATCH_AFTER if self._obstacle == _VACANT and self._has_turn() else 0)
+        while not await until(has_ended, again):
+            again, begun = _clock.now() + _POLL_EVERY, key.runs
+            try:
+                answer = await _old_nodes.ask_key(link, key, LONG_POLL, has_ended)
+                if not (has_ended() or begun != key.runs or (self._claim.seat and self._claim.seat.has_run)):
+                    key.accept(answer)  # otherwise it may describe the caller's own run
+            except Unavailable as error:
+                again += LONG_POLL if isinstance(error, Overloaded) else 0
+            except Exception as error:
+                if not has_ended():
+                    self.call.stop(error)
+
+    async def _begin(self, seat: Seat, key: Key) -> Json | None:
+        """Ask whether an elected candidate may run its key."""
+        request = {**key.fields, **self.call.times, "fenceToken": seat.fence}
+        seat.has_run, key.runs = True, key.runs + 1
+        try:
+            answer = await seat.shared.command(
+                self._link, "begin", request, lambda: not self._may_start(seat), _old_nodes.OF_BEGIN
+            )
+        except Refused as refusal:
+            seat.has_run = self._link.in_doubt
+            if refusal.code not in ("not-leader", *SESSION_IS_OVER):
+                raise
+            return None
+        if answer["completed"]:
+            seat.has_run = False
+            raise key.error_of(answer.get("verdict") or "completed")
+        return {**answer, "fenceToken": seat.fence}
+
+    def _may_start(self, seat: Seat) -> bool:
+        return not self._is_unwanted() and self.call.state.startable(seat.scope, _clock.now()) == seat.fence
+
+    async def _hand_over(self, seat: Seat, permit: Json) -> bool:
+        """Offer the leadership to the caller, and report whether it has taken it."""
+        call = self.call
+        call.permit = permit
+        self.wake()
+        await until(lambda: call.tenure or not self._may_start(seat))
+        if not call.tenure:
+            call.permit = None
+        return call.tenure is not None
+
+    async def _hold(self) -> None:
+        """Wait for the work. If it outlasts its leadership, let the next call have the scope."""
+        call, state, seat = self.call, self.call.state, self._claim.seat
+        if not (seat and (tenure := call.tenure)):
+            return
+
+        def must_release() -> bool:
+            return call.has_left or (bool(tenure.reason) and state.is_forfeit(tenure, _clock.now()))
+
+        if not (call.key or seat.stands or await until(lambda: call.has_left or tenure.reason, tenure.began + _STAND_AFTER)):
+            with contextlib.suppress(Unavailable, Refused):
+                await self._claim.stand(seat, must_release)
+        await until(must_release)
+        if not call.has_left:
+            seat.has_run = False  # the caller may be just about to begin its work
+            await self._claim.release()
+            self._pool.lines.leave(call.scope, self)
+
+    async def _finish(self) -> None:
+        call = self.call
+        await until(lambda: call.has_left or not call.tenure)
+        call.tick(_clock.now())
+        if call.tenure and call.result and call.has_begun:
+            call.objection = await self._claim.report(call.tenure.fence, call.result)
+        await self._claim.release()

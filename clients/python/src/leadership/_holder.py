@@ -1,0 +1,78 @@
+"""What run, jobs and locks have in common: leaderships whose work can be told to stop."""
+
+import abc
+import logging
+import os
+
+from . import _clock
+from ._monitor import Monitor
+from ._native import in_background
+from ._nodes import log
+from ._options import Options, seconds
+from ._state import OVERDUE, State
+
+_open: set["Holder"] = set()
+
+
+class Holder(abc.ABC):
+    """The monitor's lock protects all fields. Take it only in a plain with statement, which a signal cannot leave locked."""
+
+    def __init__(self, ttl: float, options: Options, monitor: Monitor) -> None:
+        self.ttl, self._stop, self._pid = ttl, options.get("stop"), os.getpid()
+        self.monitor, self.state = monitor, State(ttl, seconds("grace", options.get("grace", 30)))
+        self.error: BaseException | None = None  # what has ended the call
+        self.has_left = False  # the caller has returned or is about to, and runs no work itself
+
+    @abc.abstractmethod
+    def is_closed(self) -> bool:
+        """Report whether the process may exit without waiting for this call."""
+
+    @property
+    def forked(self) -> bool:
+        """Whether this is a forked child. It has none of the threads, and must not touch the lock or the session."""
+        return os.getpid() != self._pid
+
+    def register(self) -> None:
+        _open.add(self)
+
+    def unregister(self) -> None:
+        _open.discard(self)
+
+    def now(self) -> float:
+        """Read the clock and the caller's stop event."""
+        try:
+            if self._stop and self._stop.is_set():
+                self.state.stopping = True
+        except Exception as error:
+            if not in_background():  # it may come from a signal handler
+                raise
+            self.error, self.state.stopping = self.error or error, True  # the thread may serve other calls too
+        return _clock.now()
+
+    def end_lease(self, scope: str) -> bool:
+        with self.monitor.lock:
+            if tenure := self.state.working.get(scope):
+                tenure.end("end_lease was called", self.now())
+            return tenure is not None
+
+    def log_losses(self) -> None:
+        """Log the leaderships that were lost since the last call. The caller must not hold the lock."""
+        if not self.state.lost:
+            return
+        with self.monitor.lock:
+            lost, self.state.lost = self.state.lost, []
+        for tenure, reason in lost:
+            level = logging.ERROR if reason.startswith(OVERDUE) else logging.WARNING
+            log.log(level, "lost the lease of %s under fencing token %d: %s", tenure.scope, tenure.fence, reason)
+
+    def stop(self, error: BaseException | None = None) -> None:
+        """Tell all work to stop, and start no more. The first error is raised to the caller."""
+        if not self.forked:
+            with self.monitor.lock:
+                self.error, self.state.stopping = self.error or error, True
+                self.state.advance(self.now())
+                self.monitor.notify()
+
+
+def open_holders() -> list[Holder]:
+    return [holder for holder in _open.copy() if not holder.forked]

@@ -1,0 +1,180 @@
+"""A session of a pool. Each call has a seat in one, through which it sees the lease and the grant of its own scope."""
+
+import contextlib
+import dataclasses
+import functools
+import math
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from . import _clock, _old_nodes
+from ._campaign import SESSION_IS_OVER, Campaign
+from ._errors import Refused
+from ._holder import Holder
+from ._link import Link
+from ._loop import Condition, until
+from ._monitor import Monitor
+from ._nodes import Unavailable
+from ._options import Json
+from ._state import Session, State
+
+if TYPE_CHECKING:
+    from ._pool import Pool
+
+KEEP_IDLE = 2  # seconds for which an unused session or pool stays open
+UNSTARTED: Json = {"succeeded": False, "unstarted": True, "error": "the work was not started"}
+
+_ROOM = 16_000  # bytes; a session may have 256 selectors of 16 KiB in all
+_MAX_SPENT = 1 << 14  # scopes
+_RELEASE_AGAIN = 1  # seconds after which a view should no longer show a released leadership
+_OUTLAST_STORE = 3600  # seconds; in direct mode, a lease does not run out while the store is down
+
+
+@dataclasses.dataclass(eq=False)
+class Seat:
+    call: Holder
+    shared: "SharedSession"
+    scope: str  # empty if the call only reports a result
+    size: int
+    session: Session  # as the call sees it; its cursor is the revision from which views concern the call
+    stands: bool = False
+    fence: int = 0  # of the call's leadership
+    has_run: bool = False  # a run may have begun under that fence
+    stale_until: float | None = None  # a lease whose renewal was overdue when the call came
+
+
+class _Relay(State):
+    def __init__(self, ttl: float, changed: Callable[[float], None]) -> None:
+        super().__init__(ttl, 0)
+        self._changed = changed
+
+    def advance(self, now: float) -> None:
+        super().advance(now)
+        self._changed(now)
+
+
+class SharedSession(Campaign):
+    """Renews the session, releases what no call wants, and closes it. Once stopped, it closes right after its last call."""
+
+    def __init__(self, pool: "Pool", opened: Json) -> None:
+        super().__init__(pool.identity, {}, Monitor(pool.lock), pool.connections)
+        self._pool, self.state = pool, _Relay(self.ttl, self._inform_all)
+        self.id: int = opened["session"]
+        self.path = f"/control/sessions/{self.id}"
+        self.granted_ttl = float(opened["ttl"].removesuffix("s"))
+        self.offers: dict[str, int] = {}  # by scope, the size of each pending take that may begin a run here
+        self._seats: set[Seat] = set()
+        self._spent: dict[str, tuple[int, float]] = {}  # by scope, the latest released fence, and when to release it again
+        self._used, self._seated = _clock.now(), 0
+        self._is_retired = False
+
+    def _start_driver(self) -> None:
+        self._pool.loop.spawn(self._tend, self.monitor)
+
+    def has_room(self, size: int) -> bool:
+        is_open = not (self._is_retired or self.state.stopping or self.state.has_ended(_clock.now()))
+        return is_open and self._seated + sum(self.offers.values()) + size <= _ROOM
+
+    def retire(self) -> None:
+        """Take no new calls, because a request without an answer may still win a scope. Views will show that."""
+        self._is_retired, self._used = True, _clock.now()
+
+    def add(self, seat: Seat) -> None:
+        session, now = self.state.session, _clock.now()
+        if self._is_overdue(now):  # new work must not start on the rest of a lease
+            seat.stale_until = session.until
+        if seat.session.grants:
+            session.taken_at = max(session.taken_at, seat.session.cursor)
+        self._seats.add(seat)
+        self._seated += seat.size
+        self._inform(seat, now)
+
+    def remove(self, seat: Seat) -> None:
+        self._seats.remove(seat)
+        self._used, self._seated = _clock.now(), self._seated - seat.size
+        if seat.fence:
+            self._spend(seat.scope, seat.fence)
+        if self.state.stopping:
+            self.monitor.notify()
+
+    async def command(self, link: Link, verb: str, body: Json, give_up: Condition, optional: tuple[str, ...] = ()) -> Json:
+        try:
+            return await link.command(f"{self.path}/{verb}", body, give_up, optional)
+        except Refused as refusal:
+            if refusal.code == "session-ended" or (refusal.code in SESSION_IS_OVER and verb in ("stand", "resign")):
+                self.end_session(self.state.session, refusal)
+            if older := _old_nodes.without_unstarted(body, refusal):
+                return await self.command(link, verb, older, give_up)
+            raise
+
+    def _is_overdue(self, now: float) -> bool:
+        return now - self.state.session.renewed_at > 1.25 * self.state.session.interval
+
+    def _spend(self, scope: str, fence: int) -> None:
+        self._spent[scope] = max(fence, self._spent.pop(scope, (0, 0))[0]), _clock.now() + _RELEASE_AGAIN
+        if len(self._spent) > _MAX_SPENT:
+            del self._spent[next(iter(self._spent))]
+
+    def _inform_all(self, now: float) -> None:
+        for seat in self._seats:
+            self._inform(seat, now)
+
+    def _inform(self, seat: Seat, now: float) -> None:
+        own, session = seat.session, self.state.session
+        if self.error and not seat.call.error:
+            seat.call.stop(self.error)
+        if own.ended:
+            return
+        before = own.until is None, own.has_view, own.grants
+        own.ended = session.ended
+        if session.until != seat.stale_until:
+            own.until = session.until
+        grant = session.grants.get(seat.scope)
+        fence = grant["token"]["fenceToken"] if grant else 0
+        if session.has_view and (session.cursor >= own.cursor or (not own.has_view and fence == seat.fence)):
+            own.has_view, own.grants = True, {}
+            if grant and fence > self._spent.get(seat.scope, (0, 0))[0]:
+                own.grants, seat.fence = {seat.scope: grant}, seat.fence or fence
+        if own.ended or before != (own.until is None, own.has_view, own.grants):
+            seat.call.state.advance(now)
+            seat.call.monitor.notify()
+
+    def _unwanted(self) -> str | None:
+        """Return a scope that was won for a call that has left, or whose release has not taken effect."""
+        wanted, now = {seat.scope for seat in self._seats} | self.offers.keys(), _clock.now()
+        for scope, grant in () if self.state.session.ended else self.state.session.grants.items():
+            spent, again = self._spent.get(scope, (0, math.inf))
+            if now >= again if grant["token"]["fenceToken"] <= spent else scope not in wanted:
+                return scope
+        return None
+
+    def _must_close(self) -> bool:
+        state, now = self.state, _clock.now()
+        is_idle = now >= self._used + KEEP_IDLE and not (self._is_retired and state.session.until and self._is_overdue(now))
+        return not self._seats and (state.session.ended or (not self.offers and (state.stopping or is_idle)))
+
+    async def _tend(self) -> None:
+        link = self._pool.link(warns=False)
+        while await until(lambda: self._must_close() or self._unwanted()) and (scope := self._unwanted()):
+            await self._release(link, scope)
+        self._closing = self.state.stopping = self.state.session.ended = True
+        self.monitor.notify()
+        give_up = self._pool.patience(_OUTLAST_STORE if self._pool.is_direct else max(self.granted_ttl, 1))
+        with contextlib.suppress(Unavailable, Refused):  # the session then expires
+            await link.command(f"{self.path}/close", {}, give_up)
+        self._done = True
+        self.monitor.notify()
+        await until(lambda: not self.offers)  # their answers must not make it look new
+        del self._pool.sessions[self.id]
+
+    async def _release(self, link: Link, scope: str) -> None:
+        session = self.state.session
+        claim = {"scope": scope, "fenceToken": (fence := session.grants.pop(scope)["token"]["fenceToken"])}
+        is_unused = self._is_retired and fence > self._spent.get(scope, (0, 0))[0]
+        self._spend(scope, fence)
+        resign = functools.partial(
+            self.command, link, "resign", give_up=lambda: session.ended or (self.state.stopping and link.trouble)
+        )
+        rests = [scope] if self._is_retired else []  # a candidacy may be left too
+        with contextlib.suppress(Unavailable, Refused):  # the next view shows whether it must be repeated
+            await resign({"rests": rests, **({"finished": [claim | UNSTARTED]} if is_unused else {"givenUp": [claim]})})
