@@ -60,7 +60,8 @@ This cannot be cancelled. If any of the scopes does not exist, nothing is retire
 configuration is declared again when that node starts, and members can also declare it again. Retiring a
 job's scope also deletes its history, so its completed keys can run again.
 
-SCOPE may be a pattern such as 'shard/orders/*', which selects the declared scopes and the jobs below that prefix.`,
+SCOPE may be a pattern such as 'shard/orders/*', which selects the declared scopes and the jobs below that prefix.
+Stop a sharded service first: calls for its retired shards fail until a worker starts and declares them again.`,
 	example: "  omnirelay mesh scopes retire billing/nightly\n  omnirelay mesh scopes retire 'shard/orders/*'",
 	roles:   adminRoles, timeout: handOverTimeout, until: "the scopes are deleted",
 	flags: "within no-wait", names: (*asker).scopes, run: (*asker).retire,

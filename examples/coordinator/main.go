@@ -107,8 +107,9 @@ func worker(ctx context.Context) {
 }
 
 // load is where a real worker reads the state of a shard.
-func load(ctx context.Context, _ int, _ client.Token) error {
+func load(ctx context.Context, shard int, _ client.Token) error {
 	if *broken {
+		log.Printf("shard %d: waiting for the database", shard)
 		<-ctx.Done()
 	}
 	return ctx.Err()
