@@ -46,6 +46,9 @@ var causes = map[string]func(n *nemesis, m *member, r *replica, d time.Duration)
 	},
 }
 
+// ofShards selects the gaps that TestTheWaitOfShardsIsAsExplained measures.
+func ofShards(g config.Gap) bool { return strings.HasPrefix(g.Cause, "shards-") }
+
 // die kills a member. Its next life does not know that this one is dead.
 func (m *member) die() {
 	m.Kill()
@@ -158,7 +161,7 @@ func TestGapsAreAsExplained(t *testing.T) {
 			}
 			w.begin()
 			w.nemesis.over = true // nothing else fails
-			for _, gap := range c.Gaps() {
+			for _, gap := range slices.DeleteFunc(c.Gaps(), ofShards) {
 				for range 4 {
 					settle := 3*(c.LeaseDuration+c.ElectionTimeout) + time.Duration(rng.Int64N(int64(sec)))
 					w.until(settle, func() bool { return false })

@@ -90,6 +90,7 @@ func (d *Deployment) Measure(cause string, seed uint64, faults int, trace io.Wri
 		return Measurement{}, err
 	}
 	r := newSLARun(d, seed, trace)
+	r.cold = cause == successorsNew
 	defer r.w.stop()
 	var m Measurement
 	for len(m.Gaps) < faults && !m.Unended && !r.w.Over {

@@ -40,7 +40,14 @@ var slaCauses = []slaCause{
 	{Cause{"slow-disk", "The registrar's disk, or the external store, becomes slow as a leader resigns."}, (*slaRun).slowDisk},
 	{Cause{"rolling-restart", "Each node in turn shuts down and restarts as a leader resigns."}, (*slaRun).restartNext},
 	{Cause{"handover", "A leader resigns, and nothing fails."}, func(*slaRun) func() { return func() {} }},
+	{Cause{"all-replaced", "All members are killed, and new processes start at once."}, func(r *slaRun) func() { return r.replaceAll(0) }},
+	{Cause{successorsNew, "Leaders are killed and restarted in quick succession, and witnesses report it."}, func(r *slaRun) func() {
+		return r.killLeader(true)
+	}},
 }
+
+// successorsNew is the cause whose faults do not wait for the cold start of the members that earlier faults have restarted.
+const successorsNew = "successors-new"
 
 const (
 	// slowSync is the mean time of a write to a slow disk, unless ten ordinary writes take longer.
@@ -67,6 +74,17 @@ func (r *slaRun) killLeader(witnessed bool) func() {
 		r.w.witness(m, r.w.replicas[r.rng.IntN(r.Nodes)], 0)
 	}
 	return m.boot
+}
+
+// replaceAll kills all members, and starts them again after a time.
+func (r *slaRun) replaceAll(down time.Duration) func() {
+	for _, m := range r.w.members {
+		r.w.tracef(m.member, "%s is killed", m.processName())
+		r.victims[m] = true
+		m.Kill()
+		r.w.After(down, m.boot)
+	}
+	return func() {}
 }
 
 func (r *slaRun) pauseLeader() func() {

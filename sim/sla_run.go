@@ -22,6 +22,7 @@ type slaRun struct {
 	leaders  map[string]slaLeader     // by scope: the member that last gained it
 	unproven map[string]uint64        // by scope: the fence of that member, until an effect is accepted under it
 	seen     map[core.SessionID]int64 // when each session was first seen
+	cold     bool                     // faults do not wait for established successors
 	injected int
 	deposed  int
 	// changedAt is when the latest fault began, or ended by itself. Every member must renew its lease after that.
@@ -171,9 +172,12 @@ func (r *slaRun) renewedSince(at int64) bool {
 }
 
 // settle waits until all nodes are ready and every scope has a working leader, and then for a random time, so that
-// faults hit at any point between two keepalives and two heartbeats.
+// faults hit at any point between two keepalives and two heartbeats. Unless cold is set, it also waits for established
+// successors, because the gap would otherwise depend on how quickly the study injects its faults.
 func (r *slaRun) settle() bool {
-	healthy := func() bool { return r.established() && r.renewedSince(r.changedAt) && r.nodesReady() && r.allLed() }
+	healthy := func() bool {
+		return (r.cold || r.established()) && r.renewedSince(r.changedAt) && r.nodesReady() && r.allLed()
+	}
 	for range 10 {
 		if !r.await(healthy) {
 			return false

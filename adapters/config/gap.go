@@ -47,7 +47,7 @@ func (c *Config) commit() Span {
 	return assumedCommit.plus(Span{c.rtt, c.rtt})
 }
 
-// Gaps returns the gaps after all causes. sim/gap_test.go measures them.
+// Gaps returns the gaps after all causes. The tests of package sim measure them.
 func (c *Config) Gaps() []Gap {
 	ttl, sinceKeepalive := c.LeaseDuration, core.KeepaliveInterval(c.LeaseDuration)/2
 	silence := c.ofLease(core.NoteAfter(ttl) - sinceKeepalive)
@@ -65,6 +65,7 @@ func (c *Config) Gaps() []Gap {
 	if c.WitnessedExits {
 		gaps = append(gaps, c.gap("member-exit-witnessed", "A member's process exits or is killed, and a witness reports it", 1, 4))
 	}
+	gaps = append(gaps, c.shardGaps(sinceKeepalive)...)
 	registrar := []Gap{
 		c.gap("registrar-killed", "The registrar is killed: commands wait", 2, 1, c.registrarKilled()...),
 		c.gap("registrar-silent", "The registrar is paused or its host vanishes: commands wait", 2, 1, c.registrarSilent()...),
@@ -79,7 +80,25 @@ func (c *Config) Gaps() []Gap {
 	return append(gaps, registrar...)
 }
 
-// bothVanish is the longest gap. The new registrar does not know when the member was last heard,
+// shardGaps are the gaps of the last shards of a large set, which wait while all their candidates are new.
+func (c *Config) shardGaps(sinceKeepalive time.Duration) []Gap {
+	const (
+		what        = "wait for more workers"
+		afterExpiry = core.ColdStart - time.Second // an expired lease counts as the first second
+		electPause  = 25 * time.Millisecond        // how often the registrar looks at waiting shards
+	)
+	expiry := c.leaseEnds(Span{Usual: sinceKeepalive})
+	usual := min(max(core.ColdStart-expiry.Time.Usual, 0), afterExpiry) // if the new workers start at once
+	return []Gap{
+		c.gap("shards-replaced", "All workers of many shards are killed, and new ones campaign before the leases expire", 2, 2,
+			expiry, c.wait(what, multiple{value: usual}, multiple{value: afterExpiry + electPause})),
+		c.gap("shards-cold-start", "Many shards have no worker: the time from when the first one campaigns", 2, 2,
+			c.wait(what, multiple{value: core.ColdStart}, multiple{value: core.ColdStart + electPause})),
+	}
+}
+
+// bothVanish is the longest gap of a scope with an established successor.
+// The new registrar does not know when the member was last heard,
 // and counts from when the nodes last heard the old registrar, or from half a lease ago, or from a
 // keepalive that a node kept for it. Over an external store it counts from half a heartbeat after the last
 // change that it saw, and at worst waits for a whole lease.
@@ -149,7 +168,7 @@ func (c *Config) ofHeartbeat(d time.Duration) multiple {
 func (c *Config) wait(what string, usual, worst multiple) Term {
 	formula := worst.String()
 	switch {
-	case usual.setting != worst.setting:
+	case usual.setting != worst.setting, usual.setting == "" && usual != worst:
 		formula = usual.String() + " to " + formula
 	case usual.value != worst.value:
 		formula = usual.factor() + " to " + formula
