@@ -143,6 +143,7 @@ func (w *World) finish() {
 	}
 	w.checkUnsettled()
 	w.checkStarted()
+	w.checkSpread()
 	w.checkActivated()
 	w.checkBackup()
 	if w.store != nil {

@@ -25,6 +25,7 @@ func (w *World) checkLiveness() {
 		w.sampleExemptions()
 		w.checkUnled()
 		w.checkVacancies()
+		w.checkFirstSteps()
 		w.checkDeadlines()
 		w.checkOwedMoves()
 	}

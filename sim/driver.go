@@ -74,10 +74,10 @@ func (r *randomRun) replicaEnded(ended *replica) {
 	}
 }
 
-// memberEnded restarts a member. Sometimes the new process can prove that its predecessor is dead.
+// memberEnded restarts a member. Sometimes the new process can prove that its predecessor is dead, as a node's member can.
 func (r *randomRun) memberEnded(m *member) {
 	r.failovers.ended(m)
-	if !m.closing && r.w.nemesis.rng.IntN(3) == 0 {
+	if !m.closing && !r.w.scenario.Uniform && r.w.nemesis.rng.IntN(3) == 0 {
 		m.replaces = m.session
 	}
 	r.w.After(r.w.nemesis.downtime(), m.boot)

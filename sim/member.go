@@ -40,6 +40,8 @@ type member struct {
 	fullAt          int64 // when it last had as many shards as its capacity allows
 	believed        beliefs
 	entitled        entitlement
+	release         defect // of its next incarnations; empty: none
+	tries           tries
 	pauses          pauses
 	named           string     // see processName
 	falsely         core.Claim // what its keepalives claim besides; zero: nothing
@@ -90,6 +92,9 @@ func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
 	if w.scenario.Selective {
 		m.standing.only = m.someSelectors()
 	}
+	if w.scenario.Uniform {
+		m.standing = stands{}
+	}
 	m.app.m = m
 	return m
 }
@@ -119,7 +124,7 @@ func (m *member) campaign() {
 	m.core, err = lease.NewMember(m.pauses.config, m.now())
 	for _, sel := range m.standing.selectors() {
 		if err == nil {
-			err = m.core.Stand(sel, m.standing.priority)
+			err = m.stand(sel)
 		}
 	}
 	if err != nil {

@@ -39,6 +39,7 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"member-pause":            (*nemesis).pauseMember,
 	"member-stalls":           func(n *nemesis, d time.Duration) { m := n.anyMember(); n.stall(&m.process, &m.slow, d) },
 	"depose-coordinator":      (*nemesis).deposeCoordinator,
+	"bad-release":             (*nemesis).releaseBadly,
 	"zone-flaps":              (*nemesis).flapZone,
 	"storm":                   (*nemesis).storm,
 	"slow-disk":               func(n *nemesis, d time.Duration) { n.slowDisk(n.anyReplica(), d) },

@@ -54,6 +54,10 @@ type Scenario struct {
 	Capacity int
 	// CapacityForAll gives the third member that capacity too.
 	CapacityForAll bool
+	// SecondSet puts a quarter of the shards into another set.
+	SecondSet bool
+	// Uniform makes all members campaign for all scopes with one priority, and fail only by faults. No scope prefers a member.
+	Uniform bool
 	// Twins is how many of the members are further processes of the first one, as if they shared its certificate.
 	Twins int
 	// Zones is over how many zones the members are spread. Scopes then prefer zones, or spread over them. 0 means none.
@@ -128,6 +132,7 @@ type Workload struct {
 	CloseEvery  Duration // per member
 	RunEvery    Duration // per member: it runs a job on a scope that it leads, for up to FinishMax
 	FinishMax   Duration // the longest a holder takes to finish when asked
+	OpenMax     Duration // the longest a member takes to open a shard, which it then reports; 0: no member reports
 	StuckOneIn  int      // one in so many holders does not finish for up to 10 s; 0: none
 	WithinMax   Duration // half of the transfers give the holder up to this long, some no time at all; 0: none
 

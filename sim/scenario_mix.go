@@ -65,6 +65,7 @@ func features() []feature {
 		{name: "coordinators", percent: 20, direct: true, apply: mixCoordinators},
 		{name: "zones", percent: 20, direct: true, apply: mixZones},
 		{name: "sharded service", percent: 12, direct: true, unless: []string{"alike names"}, apply: mixShards},
+		{name: "reporting workers", percent: 25, direct: true, unless: []string{"alike names"}, apply: mixWorkers},
 		{name: "small guards", percent: 30, apply: func(m *mix) { m.GuardMarks = 1 + m.rng.IntN(4) }},
 		{name: "small limits", percent: 45, only: LogRaft, apply: mixLimits},
 		{name: "small job limits", percent: 50, only: LogRaft, apply: mixJobLimits},

@@ -121,6 +121,7 @@ func (s *Scenario) validateMachines(v *validator) {
 
 func (s *Scenario) validateWorkload(v *validator) {
 	w := &s.Workload
+	v.duration("workload.openMax", w.OpenMax.D(), 0, maxLength)
 	for _, f := range []struct {
 		name  string
 		every Duration

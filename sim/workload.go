@@ -108,6 +108,8 @@ func (s *Scenario) scopeName(i int) string {
 		return core.GlobalControl
 	case i%3 == 1:
 		return fmt.Sprintf("custom/%d", i)
+	case s.SecondSet && i%4 == 0:
+		return fmt.Sprintf("shard/small/%02d", i)
 	}
 	return fmt.Sprintf("shard/sim/%02d", i)
 }
@@ -120,7 +122,7 @@ func (l *workload) anyMember() string {
 
 func (l *workload) spec(i int) *logpb.ScopeSpec {
 	spec := &logpb.ScopeSpec{Id: l.w.scenario.scopeName(i)}
-	if i%5 == 3 {
+	if i%5 == 3 && !l.w.scenario.Uniform {
 		spec.PreferredMember = l.w.members[i%len(l.w.members)].member
 	}
 	if l.w.scenario.Selective {
@@ -356,7 +358,7 @@ func viewOf(g *registry.Registry, scope string) check.ScopeView {
 // election, as a member may that heard of it elsewhere.
 func (l *workload) elected(t core.Token) {
 	w := l.w
-	if w.nemesis.over || l.rng.IntN(25) > 0 {
+	if w.nemesis.over || w.scenario.Uniform || l.rng.IntN(25) > 0 {
 		return
 	}
 	if m := w.memberWith(t.Session); m != nil {

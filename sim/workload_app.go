@@ -20,6 +20,7 @@ type app struct {
 	known   []core.Token       // the latest grants, newest last: careless acts use them
 	readyAt map[string]int64   // since when the member could lead a scope again from which it rested; never: it rests
 	runs    map[uint64]*jobRun // by fence
+	defect  defect             // empty: none
 
 	coordinated core.Token // the latest token under which any incarnation has assigned scopes
 }
@@ -32,6 +33,7 @@ func (a *app) reset() { a.known, a.readyAt, a.runs = nil, map[string]int64{}, ma
 // begin starts the application's timers for this incarnation.
 func (a *app) begin() {
 	wl := &a.m.w.scenario.Workload
+	a.beginWorker()
 	a.every(wl.EffectEvery.D(), a.effect)
 	a.every(wl.ResignEvery.D(), a.resign)
 	a.every(wl.CloseEvery.D(), a.close)
@@ -79,6 +81,8 @@ func (a *app) changed(c *lease.MemberChange) {
 			m.w.trace.gained(m.w.Now, c.Token)
 		}
 		m.w.driver.gained(m, c.Token)
+		m.w.checkOffer(m, c.Token.Scope)
+		a.open(c.Token)
 		a.known = append(a.known, c.Token)
 		if len(a.known) > maxKnown {
 			a.known = a.known[1:]
@@ -94,6 +98,7 @@ func (a *app) changed(c *lease.MemberChange) {
 	case lease.ChangeFinished:
 		a.runAnswered(c)
 	case lease.ChangePrepare:
+		m.w.checkOffer(m, c.Token.Scope)
 		a.prepare(c.Token)
 	case lease.ChangeAsked:
 		m.w.tracef(c.Token.Scope, "%s is asked for %s under fence %d", m.processName(), c.Token.Scope, c.Token.Fence)
@@ -121,10 +126,10 @@ func (a *app) finish(t core.Token) {
 // prepare readies the member for a scope that is to come here. Now and then it fails, or never ends.
 func (a *app) prepare(t core.Token) {
 	a.m.w.tracef(t.Scope, "%s is to prepare for %s", a.m.processName(), t.Scope)
-	switch a.m.w.workload.rng.IntN(8) {
-	case 0:
+	switch luck, flaky := a.m.w.workload.rng.IntN(8), !a.m.w.scenario.Uniform; {
+	case a.defect == failsPreparing && isShard(t.Scope), flaky && luck == 0:
 		a.rest(t.Scope, 2*sec)
-	case 1: // as if it had not heard
+	case a.defect == hangsPreparing && isShard(t.Scope), flaky && luck == 1: // as if it had not heard
 	default:
 		a.after(sec, func() { a.m.core.Ready(t.Scope) })
 	}
@@ -219,7 +224,7 @@ func (a *app) changeStands(core.Time) {
 		s.only = slices.Delete(slices.Clone(s.only), i, i+1)
 	}
 	sel := &logpb.Selector{Id: m.w.scenario.scopeName(rng.IntN(m.w.scenario.Scopes))}
-	if !slices.ContainsFunc(s.only, func(o *logpb.Selector) bool { return proto.Equal(o, sel) }) && m.core.Stand(sel, s.priority) == nil {
+	if !slices.ContainsFunc(s.only, func(o *logpb.Selector) bool { return proto.Equal(o, sel) }) && m.stand(sel) == nil {
 		s.only = append(slices.Clone(s.only), sel)
 	}
 	m.standsChangedAt = m.w.Now

@@ -32,9 +32,11 @@ func (m *member) host() string {
 // givenName is the name that the process gives itself. Of four processes, one changes its name at each restart, one has
 // no name, and two share a name.
 func (m *member) givenName() string {
-	switch {
-	case m.w.scenario.Workload.ProcessEvery == 0 || m.index%4 == 2:
+	switch wl := &m.w.scenario.Workload; {
+	case wl.ProcessEvery+wl.OpenMax == 0 || m.index%4 == 2:
 		return ""
+	case m.index%4 == 1 && m.reports(): // like the default name, which ends in a process id
+		return "host-" + strconv.Itoa(1000*m.index+m.Incarnation)
 	case m.index%4 == 1:
 		return "host-" + strconv.Itoa(m.index) + "-" + strconv.Itoa(m.Incarnation)
 	}

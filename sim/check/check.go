@@ -102,6 +102,11 @@ const (
 	StepsProperty Property = "Steps"
 	// AdmissionProperty is broken when a worker gets a shard that its reports have not earned, or its failures are miscounted.
 	AdmissionProperty Property = "Admission"
+	// BadReleaseProperty is broken when a broken worker gets more than its first step, or is not tried ever more rarely, although
+	// healthy workers have room.
+	BadReleaseProperty Property = "BadRelease"
+	// SpreadSetsProperty is broken when, long after the last repair, a worker lacks its share of a set, or shards still move.
+	SpreadSetsProperty Property = "SpreadSets"
 	// VacancyDeadlineProperty is broken when a shard stays vacant for an election window, although it has candidates with room.
 	// They may come and go meanwhile.
 	VacancyDeadlineProperty Property = "VacancyDeadline"
@@ -132,7 +137,7 @@ const (
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
 		p == TimelyRequestProperty || p == CatchUpProperty || p == HeededHintProperty ||
-		p == MetAssignmentProperty || p == MetPlacementProperty || p == VacancyDeadlineProperty
+		p == MetAssignmentProperty || p == MetPlacementProperty || p == VacancyDeadlineProperty || p == SpreadSetsProperty
 }
 
 // Violation is one broken property, with a short explanation.

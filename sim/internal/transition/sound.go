@@ -42,11 +42,11 @@ func (s *Step) checkVacant(sc *logpb.Scope) {
 		"%s is vacant although a session can lead it, and the registrar is not told to continue the elections", id)
 }
 
-// fillable reports whether a scope is vacant although a session could be elected for it.
+// fillable reports whether a scope is vacant although a session could be elected for it. A shard may wait for a responsive one.
 func (s *Step) fillable(at *State, sc *logpb.Scope) bool {
 	return sc != nil && sc.Leader == 0 && !at.Forming &&
 		slices.ContainsFunc(at.Sessions, func(x *logpb.Session) bool {
-			return at.eligible(x, sc) && s.hasRoom(at, x, sc) && !at.awaitsResponse(x, sc)
+			return at.eligible(x, sc) && s.hasRoom(at, x, sc) && (!x.Noted || at.RulesVersion < ReportRules || !at.isShard(sc))
 		})
 }
 

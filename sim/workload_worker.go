@@ -1,0 +1,112 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// With [Workload.OpenMax], members are workers: they take time to open each shard, and report it. The fault bad-release gives a
+// worker a defect.
+
+// defect is what is wrong with a worker's release.
+type defect string
+
+const (
+	hangsOpening   defect = "hangs when it opens a shard"
+	failsOpening   defect = "fails to open shards"
+	hangsPreparing defect = "hangs when it prepares or opens"
+	failsPreparing defect = "fails to prepare and to open"
+	keepsDying     defect = "dies five seconds after each start"
+)
+
+// soundWorkers is how many members never get a bad release.
+const soundWorkers = 2
+
+func mixWorkers(m *mix) {
+	m.Workload.OpenMax, m.SecondSet = Duration(pick(m.rng, 20*ms, 300*ms, 2*sec, 15*sec)), m.chance(50)
+	m.Scopes, m.ViewBytes = max(m.Scopes, 10+m.rng.IntN(12)), max(m.ViewBytes, 2_000)
+	m.some(70, fault("bad-release", 6*sec, 5*sec, 25*sec))
+}
+
+func badReleases() Scenario {
+	s := baseline("bad-releases", "workers with two sets of shards get releases that hang, fail or keep dying, and are repaired")
+	s.Members, s.Scopes, s.SecondSet, s.Uniform, s.Prepares, s.ViewBytes, s.Subscribers = 6, 60, true, true, true, 0, 0
+	s.Duration, s.Quiet = Duration(100*sec+recoversWithin), Duration(recoversWithin)
+	s.Workload = Workload{OpenMax: Duration(300 * ms), FinishMax: Duration(100 * ms)}
+	s.Faults = []FaultRate{fault("bad-release", 25*sec, 20*sec, 80*sec)}
+	return s
+}
+
+// reports says whether the member reports its shards. Unless all are alike, one in four is of a release that does not.
+func (m *member) reports() bool {
+	return m.w.scenario.Workload.OpenMax > 0 && (m.w.scenario.Uniform || m.index%4 != 1)
+}
+
+func (m *member) stand(sel *logpb.Selector) error {
+	if m.reports() {
+		return m.core.StandAndReport(sel, m.standing.priority)
+	}
+	return m.core.Stand(sel, m.standing.priority)
+}
+
+// releaseBadly restarts a worker with a defect. After d, the defect's cause goes away, or the release is rolled back.
+func (n *nemesis) releaseBadly(d time.Duration) {
+	all := n.w.members
+	m := pick(n.rng, all[min(soundWorkers, len(all)-1):]...)
+	if m.release != "" || !m.reports() {
+		return
+	}
+	m.release = pick(n.rng, hangsOpening, failsOpening, hangsPreparing, failsPreparing, keepsDying)
+	n.w.tracef(m.member, "%s gets a release that %s", m.host(), m.release)
+	n.kill(m)
+	n.lasting(d, func() {
+		n.w.tracef(m.member, "%s is repaired", m.host())
+		m.release, m.app.defect, m.tries = "", "", tries{}
+		if n.rng.IntN(2) == 0 {
+			n.kill(m)
+		}
+	})
+}
+
+// beginWorker gives a new process the defect of its release. Direct mode has no releases, so some copies are broken for a while.
+func (a *app) beginWorker() {
+	m, w, life := a.m, a.m.w, a.m.Incarnation
+	a.defect = m.release
+	if w.direct != nil && m.reports() && !w.nemesis.over && m.Rand.IntN(4) == 0 {
+		a.defect = pick(m.Rand, hangsOpening, failsOpening, hangsPreparing, failsPreparing)
+		w.After(min(spread(m.Rand, 15*sec), w.nemesis.left()), func() { a.defect = "" })
+	}
+	if a.defect == keepsDying {
+		w.After(5*sec, func() {
+			if m.Incarnation == life && a.defect == keepsDying {
+				w.nemesis.kill(m)
+			}
+		})
+	}
+}
+
+// open opens a scope that the member has gained, if that is a shard.
+func (a *app) open(t core.Token) {
+	m := a.m
+	if !m.reports() || !isShard(t.Scope) {
+		return
+	}
+	a.after(m.w.scenario.Workload.OpenMax.D(), func() {
+		if now, _ := m.believes(t.Scope); now.Fence != t.Fence {
+			return
+		}
+		switch a.defect {
+		case hangsOpening, hangsPreparing:
+			a.after(2*sec, func() { a.open(t) })
+		case failsOpening, failsPreparing:
+			m.w.probe("shard failed to open")
+			a.rest(t.Scope, 2*sec)
+		default:
+			m.w.probe("shard opened")
+			m.w.tracef(t.Scope, "%s has opened %s", m.processName(), t.Scope)
+			m.core.Opened(m.now(), t.Scope, t.Fence)
+		}
+	})
+}
