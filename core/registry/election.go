@@ -213,6 +213,8 @@ type ballot struct {
 	avoided exclusion
 	// handover means that the scopes have just been resigned, so they do not wait for more candidates.
 	handover bool
+	// displaced is the session from which an operator is transferring the scope, or nil.
+	displaced *session
 }
 
 // field identifies the stands that a ranking holds, and the set of shards by which it weighs them.

@@ -108,7 +108,8 @@ func (b *ballot) unearned(sc *scope) exclusion {
 		}
 		return nobody
 	}
-	return g.unearned(sc, b.wallNs, nobody)
+	// A session that cannot win must not exclude the others. A fast failover never elects one that has resigned the shard.
+	return g.unearned(sc, b.wallNs, func(s *session) bool { return s == b.displaced || sc.leader != nil && s.Id == sc.ResignedBy })
 }
 
 // mostAreProven reports whether over half of the responsive candidacies for a shard are those of proven sessions.

@@ -262,6 +262,9 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 		reason = asked.Reason
 		g.command = onBehalfOf(asked, g.command)
 	}
+	if ballot.displaced = nil; reason == core.AskTransfer {
+		ballot.displaced = leader
+	}
 	g.edit(sc)
 	g.countFailedOpen(sc)
 	sc.ResignedBy = leader.Id
@@ -316,7 +319,7 @@ func (g *Registry) staysWith(former *session, sc *scope, asked *logpb.Ask, hold 
 	if cancelled {
 		return true
 	}
-	best := ballot.best(sc, nobody).session
+	best := ballot.best(sc, ballot.unearned(sc)).session
 	return best != nil && best.Noted
 }
 

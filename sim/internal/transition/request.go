@@ -60,7 +60,7 @@ func (s *Step) checkHandedOver(had, sc *logpb.Scope) {
 		}
 		named := x.MemberId == ask.ToMember && x.Id != had.Leader && ask.Reason != core.AskAssign // checkAssigneeFollows checks those
 		passedOver := winner.MemberId != ask.ToMember && (named || winner.Id == had.Leader && x != winner)
-		chosen := named && (ask.Named || x.Id == ask.ToSession)
+		chosen := named && (ask.Named || x.Id == ask.ToSession) || ask.Reason == core.AskTransfer && winner.Id == had.Leader
 		if winner.Noted || passedOver && !mayCallOff && (chosen || s.doubtAt(s.After, x, sc) == noDoubt) {
 			s.Fail(check.OrderlyHandOverProperty, sc.Spec.Id, "revision %d answers the request {%v} for %s with session %d, although %d is responsive",
 				s.After.Revision, ask, sc.Spec.Id, winner.Id, x.Id)

@@ -156,16 +156,18 @@ func (c *contest) findUnearned() map[uint64]bool {
 		return nil
 	}
 	sc, doubts, least := c.scope, map[uint64]doubt{}, failedAndServesNothing
+	had := c.Before.scope(sc.Spec.Id)
 	if c.incumbent != nil {
-		sc = c.Before.scope(sc.Spec.Id)
+		sc = had
 	}
 	for _, x := range c.After.Sessions {
 		doubts[x.Id] = c.doubt(x, sc, c.holding(x))
-		if !x.Noted && c.able(x) && !slices.Contains(sc.Ask.GetLate(), x.Id) {
+		displaced := x.Id == had.GetLeader() && had.Ask.GetReason() == core.AskTransfer || c.incumbent != nil && x.Id == c.last
+		if !x.Noted && !displaced && c.able(x) && !slices.Contains(sc.Ask.GetLate(), x.Id) {
 			least = min(least, doubts[x.Id])
 		}
 	}
-	if c.mayWait() || c.Before.scope(sc.Spec.Id).GetWaitingSinceNs() != 0 && !c.mostAreProven() {
+	if c.mayWait() || had.GetWaitingSinceNs() != 0 && !c.mostAreProven() {
 		least = max(least, servesNothing) // in a cold start that is no reason for doubt
 	}
 	unearned := map[uint64]bool{}
