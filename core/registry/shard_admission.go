@@ -181,7 +181,7 @@ func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves 
 // planLimit returns how many shards like sc one plan may give a reporting session. A healthy worker is planned its whole
 // share, and takes it in steps. A share that waited for a broken one would leave the others uneven.
 func (g *Registry) planLimit(s *session, sc *scope, wallNs int64) int {
-	if s.retries() || s.pauses(wallNs) || g.stalled(s, sc, wallNs) {
+	if s.onTrial(wallNs) || g.stalled(s, sc, wallNs) {
 		return g.admit(s, sc, wallNs).more
 	}
 	return core.MaxLeads

@@ -39,6 +39,9 @@ func (s *session) pauses(wallNs int64) bool { return pauseLeft(s.Session, wallNs
 // retries reports whether a session has opened no shard since it failed.
 func (s *session) retries() bool { return s.Failures > 0 && s.SlowestOpenNs == 0 }
 
+// onTrial is like retries, but a shard that was on its way and opens during the pause does not end it.
+func (s *session) onTrial(wallNs int64) bool { return s.retries() || s.pauses(wallNs) }
+
 func (g *Registry) setFailures(s *session, n uint32) {
 	g.editSession(s)
 	s.Failures, s.FailedNs, s.SlowestOpenNs = min(n, maxFailures), g.entry.WallNs, 0
@@ -86,6 +89,8 @@ func (s *session) failuresIfRestarted(orderly bool, wallNs int64) uint32 {
 	calm := apart(wallNs, max(s.JoinedNs, s.FailedNs))
 	tried := s.shards+len(s.preparing) > 0 || s.SlowestOpenNs != 0
 	switch {
+	case s.shards > 0 && s.SlowestOpenNs == 0 && calm >= forgivenAfter && !orderly: // it has hung until it was killed
+		return s.Failures + 1
 	case orderly && age(s.Session, wallNs) >= core.Probation, !tried && calm >= forgivenAfter, calm >= pauseAfter(s.Failures)+forgivenAfter:
 		return 0
 	case !tried:
@@ -105,7 +110,7 @@ func (g *Registry) bequeathFailures(s *session, reason string) {
 	}
 	now := g.entry.WallNs
 	w := &logpb.FailedWorker{Lineage: lineage(s.Session), EndedNs: now}
-	if s.retries() {
+	if s.onTrial(now) {
 		w.IfResumed = s.Failures
 	}
 	switch reason {
@@ -138,12 +143,12 @@ func (g *Registry) inheritFailures(s *session, latest []*logpb.Stand) {
 		return
 	}
 	var n uint32
-	for _, earlier := range g.owners[s.owner] { // it may not have expired yet
-		if earlier.retries() {
+	own := lineage(s.Session)
+	for _, id := range g.members[s.MemberId] { // it may not have expired yet
+		if earlier := g.sessions[id]; earlier.onTrial(g.entry.WallNs) && lineage(earlier.Session) == own {
 			n = earlier.Failures
 		}
 	}
-	own := lineage(s.Session)
 	for _, w := range slices.Backward(g.state.FailedWorkers) {
 		if w.Lineage != own || apart(g.entry.WallNs, w.EndedNs) >= restartWithin {
 			continue

@@ -49,6 +49,19 @@ func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !sc.OpenFailed && !asked
 }
 
+// checkHangRemembered checks that a worker which expires without having opened any of its shards leaves a failure to its restart.
+func (s *Step) checkHangRemembered(id uint64) {
+	x := s.Before.session(id)
+	if s.After.session(id) != nil || !reportsAny(x) || x.SlowestOpenNs != 0 ||
+		s.Before.countShards(func(sc *logpb.Scope) bool { return sc.Leader == id && sc.Opening }) == 0 {
+		return
+	}
+	if !slices.ContainsFunc(s.After.FailedWorkers, func(w *logpb.FailedWorker) bool { return w.EndedNs == s.WallNs && w.IfRestarted > x.Failures }) &&
+		!slices.ContainsFunc(s.After.Sessions, func(next *logpb.Session) bool { return next.FailedNs == s.WallNs && s.paused(next) }) {
+		s.Fail(check.AdmissionProperty, "", "revision %d forgets that {%v} opened none of its shards", s.After.Revision, x)
+	}
+}
+
 // longUnopened reports whether operators must be told about a shard at a wall time.
 func longUnopened(sc *logpb.Scope, wallNs int64) bool {
 	return sc.Opening && time.Duration(wallNs-sc.IssuedWallNs) >= core.SlowOpening

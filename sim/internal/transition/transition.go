@@ -78,6 +78,7 @@ func (s *Step) checkCommand() {
 		s.withdraw(k.Withdraw)
 	case *logpb.Command_Keeper:
 		s.keeper(k.Keeper)
+		s.checkHangRemembered(k.Keeper.Session)
 	case *logpb.Command_Resign:
 		s.resign(k.Resign)
 		s.checkFailures(k.Resign)
