@@ -472,7 +472,8 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	g.vacant.remove(sc)
 	s.leads[sc.Spec.Id] = sc
 	sc.countShard(1)
-	sc.Opening, sc.WaitingSinceNs = s.reports(sc), 0
+	sc.WaitingSinceNs = 0
+	sc.setOpening(s.reports(sc))
 	g.countShare(sc, 1)
 	g.markChanged(s, sc)
 	g.countSpread(sc, 1)

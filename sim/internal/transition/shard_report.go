@@ -21,6 +21,7 @@ func (s *Step) checkReports() {
 			opening = had.Opening && !s.reported(had)
 		}
 		s.want(sc.Opening == opening, sc.Spec.Id, "is wrong about whether %s is open", sc.Spec.Id)
+		s.want(sc.Leader == 0 || opening || !sc.OpenFailed, sc.Spec.Id, "still takes %s for broken", sc.Spec.Id)
 	}
 }
 
