@@ -44,10 +44,11 @@ type tries struct {
 // worker must grow. A worker that keeps dying has one try in each life.
 func (w *World) checkOffer(m *member, scope string) {
 	t, pause := &m.tries, time.Duration(w.Now-m.tries.beganAt)
-	if m.app.defect == "" || !isShard(scope) || !w.scenario.onlyReleasesFail() {
+	endless := m.app.defect == hangsOpening || m.app.defect == beginsToHang // its first try never ends
+	if m.app.defect == "" || endless || !isShard(scope) || !w.scenario.onlyReleasesFail() {
 		return
 	}
-	if t.count > 0 && (pause < tryLasts || m.app.defect == keepsDying && t.life == m.Incarnation) || m.app.defect == hangsOpening {
+	if t.count > 0 && (pause < tryLasts || m.app.defect == keepsDying && t.life == m.Incarnation) {
 		return
 	}
 	if least := sec << min(t.count, 8); t.count > 0 && pause < least {
@@ -59,7 +60,7 @@ func (w *World) checkOffer(m *member, scope string) {
 // checkFirstSteps checks that a worker which opens nothing leads no more than its first step of each set.
 func (w *World) checkFirstSteps() {
 	for _, m := range w.members {
-		if m.app.defect == "" || m.app.defect == keepsDying || !m.Up || !w.scenario.onlyReleasesFail() {
+		if m.app.defect == "" || m.app.defect == keepsDying || m.app.defect == beginsToHang || !m.Up || !w.scenario.onlyReleasesFail() {
 			continue
 		}
 		ref, led := &w.checks.reference, map[string]int{}

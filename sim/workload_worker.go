@@ -19,6 +19,7 @@ const (
 	hangsPreparing defect = "hangs when it prepares or opens"
 	failsPreparing defect = "fails to prepare and to open"
 	keepsDying     defect = "dies five seconds after each start"
+	beginsToHang   defect = "has served shards, and now hangs when it opens one"
 )
 
 // soundWorkers is how many members never get a bad release.
@@ -51,16 +52,20 @@ func (m *member) stand(sel *logpb.Selector) error {
 	return m.core.Stand(sel, m.standing.priority)
 }
 
-// releaseBadly restarts a worker with a defect. After d, the defect's cause goes away, or the release is rolled back.
+// releaseBadly gives a worker a defect. After d, the defect's cause goes away, or the release is rolled back.
 func (n *nemesis) releaseBadly(d time.Duration) {
 	all := n.w.members
 	m := pick(n.rng, all[min(soundWorkers, len(all)-1):]...)
 	if m.release != "" || !m.reports() {
 		return
 	}
-	m.release = pick(n.rng, hangsOpening, failsOpening, hangsPreparing, failsPreparing, keepsDying)
+	m.release = pick(n.rng, hangsOpening, failsOpening, hangsPreparing, failsPreparing, keepsDying, beginsToHang)
 	n.w.tracef(m.member, "%s gets a release that %s", m.host(), m.release)
-	n.kill(m)
+	if m.release == beginsToHang {
+		m.app.defect = m.release
+	} else {
+		n.kill(m)
+	}
 	n.lasting(d, func() {
 		n.w.tracef(m.member, "%s is repaired", m.host())
 		m.release, m.app.defect, m.tries = "", "", tries{}
@@ -98,7 +103,7 @@ func (a *app) open(t core.Token) {
 			return
 		}
 		switch a.defect {
-		case hangsOpening, hangsPreparing:
+		case hangsOpening, hangsPreparing, beginsToHang:
 			a.after(2*sec, func() { a.open(t) })
 		case failsOpening, failsPreparing:
 			m.w.probe("shard failed to open")

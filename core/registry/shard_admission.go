@@ -22,7 +22,7 @@ type standing int
 const (
 	proven    standing = iota // it has opened shards of the set, or reports nothing
 	untried                   // it has room in its first step, and counts as proven until that is full
-	stumbling                 // it has failed, but still serves shards of the set
+	stumbling                 // it has failed or hangs, but still serves shards of the set
 	unproven                  // it has not opened any shard of its first step
 	failing                   // it has failed, and serves none
 )
@@ -44,7 +44,7 @@ func (g *Registry) admit(s *session, sc *scope, wallNs int64) admission {
 	switch {
 	case s.pauses(wallNs):
 		a = admission{0, ObstacleFailing, failing}
-	case s.retries():
+	case s.retries(), g.hangs(s, sc, wallNs):
 	case has.open() > 0, sc.ownedBy(s) && (s.Resumed || s.SlowestOpenNs != 0): // only an outage or a cordon has taken its shards
 		return admission{max(firstMoves, has.open()) - has.pending(), ObstacleOpening, proven}
 	}

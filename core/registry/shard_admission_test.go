@@ -87,6 +87,29 @@ func TestHealthyWorkersTakeWhatAHungOneGotAlone(t *testing.T) {
 	s.wantShares("c:2 d:22")
 }
 
+func TestAWorkerThatBeginsToHangKeepsOnlyWhatItServesAndAFirstStep(t *testing.T) {
+	s := serving(t)
+	c, d := s.worker("c", "reports=1"), s.worker("d", "reports=1")
+	s.serve(6, 2, 3, c, d)
+	s.wantShares("a:6 b:6 c:6 d:6")
+	s.ok("close 2")
+	s.serve(20, 3, d)
+	s.ok("close 3")
+	s.wantShares("c:8 d:16")
+}
+
+func TestAWorkerThatHangsUntilItIsKilledIsTriedEverMoreRarely(t *testing.T) {
+	s := serving(t)
+	for life := range uint32(4) {
+		id := s.worker("c", "reports=1")
+		if got := s.g.sessions[core.SessionID(id)].Failures; got != life {
+			t.Fatalf("life %d begins with %d failures", life, got)
+		}
+		s.serve(90, 2, 3)
+		s.expireSession(id)
+	}
+}
+
 func TestEquallySlowWorkersKeepTheirShards(t *testing.T) {
 	s := withShards(t, 24)
 	s.worker("a", "reports=1")

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -50,6 +51,9 @@ func (g *Registry) addShare(session uint64, sc *scope, more share) {
 
 // countShare adds a led scope to the share of its leader (sign 1), or subtracts it (sign -1).
 func (g *Registry) countShare(sc *scope, sign int) {
+	key := shareKey{sc.Leader, sc.set}
+	since := g.openingSince[key]
+	at, _ := slices.BinarySearch(since, sc.IssuedWallNs)
 	switch {
 	case !sc.isShard():
 	case !sc.Opening:
@@ -57,9 +61,13 @@ func (g *Registry) countShare(sc *scope, sign int) {
 	case sign > 0:
 		g.addShare(sc.Leader, sc, share{led: 1, opening: 1})
 		g.opening[sc.Spec.Id] = sc
+		g.openingSince[key] = slices.Insert(since, at, sc.IssuedWallNs)
 	default:
 		g.addShare(sc.Leader, sc, share{led: -1, opening: -1})
 		delete(g.opening, sc.Spec.Id)
+		if g.openingSince[key] = slices.Delete(since, at, at+1); len(since) == 1 {
+			delete(g.openingSince, key)
+		}
 	}
 }
 

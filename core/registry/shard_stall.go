@@ -14,18 +14,19 @@ import (
 const muchSlower = 4
 
 // stalled reports whether a session has long been opening a shard of the same set as sc.
-func (g *Registry) stalled(s *session, sc *scope, wallNs int64) (found bool) {
-	if g.shareOf(s, sc).opening > 0 {
-		core.SortedKeysWhere(s.leads, func(led *scope) bool {
-			found = found || led.set == sc.set && led.openingFor(wallNs) >= core.SlowOpening
-			return false
-		})
-	}
-	return found
+func (g *Registry) stalled(s *session, sc *scope, wallNs int64) bool {
+	since := g.openingSince[shareKey{s.Id, sc.set}]
+	return len(since) > 0 && time.Duration(wallNs-since[0]) >= core.SlowOpening
+}
+
+// hangs reports whether a session has been stalled for much longer than any shard has taken it. The shards that it opened earlier
+// then earn it nothing, because its database may have gone since.
+func (g *Registry) hangs(s *session, sc *scope, wallNs int64) bool {
+	return g.stalled(s, sc, wallNs-muchSlower*s.SlowestOpenNs)
 }
 
 // rescue plans moves of the shards that stalled workers have beyond their first steps, and returns the other scopes. A worker
-// gets those in a cold start, or while no healthy one has room.
+// gets those in a cold start, before it is found to hang, or while no healthy one has room.
 func (f *forecast) rescue(scopes []*scope, failed unfit, move func(leadership)) []*scope {
 	g, ballot := f.g, f.ballot()
 	return slices.DeleteFunc(scopes, func(sc *scope) bool {
@@ -33,11 +34,12 @@ func (f *forecast) rescue(scopes []*scope, failed unfit, move func(leadership)) 
 		if late < 0 || !g.pooled(sc) {
 			return false
 		}
-		if has := g.shareOf(sc.leader, sc); has.open() > 0 || has.opening+f.loads[loadKey{sc.leader, sc.set}] <= firstMoves {
+		if !g.hangs(sc.leader, sc, f.wallNs) || g.shareOf(sc.leader, sc).opening+f.loads[loadKey{sc.leader, sc.set}] <= firstMoves {
 			return false
 		}
 		taker := ballot.best(sc, failed.orLeader(sc).or(func(s *session) bool {
-			return g.shareOf(s, sc).open() == 0 || s.SlowestOpenNs == 0 || time.Duration(s.SlowestOpenNs) > late/muchSlower
+			return g.shareOf(s, sc).open() == 0 || s.SlowestOpenNs == 0 || time.Duration(s.SlowestOpenNs) > late/muchSlower ||
+				g.stalled(s, sc, f.wallNs)
 		}))
 		if taker.mayFollow() {
 			f.loads.add(sc.leader, sc, -1)

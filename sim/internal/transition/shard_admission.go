@@ -29,7 +29,10 @@ func reportsAny(x *logpb.Session) bool {
 }
 
 // holding counts the shards of one set that a session serves, and those that it is opening or is about to get.
-type holding struct{ open, pending int }
+type holding struct {
+	open, pending int
+	hangs         bool
+}
 
 func (h *holding) count(x *logpb.Session, leader, receiver uint64, opening bool) {
 	if receiver == x.Id {
@@ -42,10 +45,16 @@ func (h *holding) count(x *logpb.Session, leader, receiver uint64, opening bool)
 	}
 }
 
-func (s *State) holding(x *logpb.Session, sc *logpb.Scope) (h holding) {
-	for _, o := range s.Scopes {
+// hangsAt reports whether a session has been opening a shard for 10 s more than four times as long as any other has taken it.
+func (s *Step) hangsAt(x *logpb.Session, sc *logpb.Scope) bool {
+	return sc.Leader == x.Id && longUnopened(sc, s.WallNs-4*x.SlowestOpenNs)
+}
+
+func (s *Step) holdingAt(at *State, x *logpb.Session, sc *logpb.Scope) (h holding) {
+	for _, o := range at.Scopes {
 		if sameSet(o, sc) {
 			h.count(x, o.Leader, receiver(o), o.Opening)
+			h.hangs = h.hangs || s.hangsAt(x, o)
 		}
 	}
 	return h
@@ -60,7 +69,7 @@ func onRetry(x *logpb.Session) bool { return x.Failures > 0 && x.SlowestOpenNs =
 
 // proven reports whether a session has shown that it can serve a shard, or need not.
 func (s *Step) proven(x *logpb.Session, sc *logpb.Scope, h holding) bool {
-	return !reports(x, sc) || !s.paused(x) && !onRetry(x) && (h.open > 0 || owns(x, sc) && (x.Resumed || x.SlowestOpenNs != 0))
+	return !reports(x, sc) || !s.paused(x) && !onRetry(x) && !h.hangs && (h.open > 0 || owns(x, sc) && (x.Resumed || x.SlowestOpenNs != 0))
 }
 
 // allowance returns how many more shards may begin to move to a reporting session. It is negative if that has too many.
@@ -68,7 +77,7 @@ func (s *Step) allowance(x *logpb.Session, h holding) int {
 	switch {
 	case s.paused(x):
 		return -h.pending
-	case onRetry(x):
+	case onRetry(x), h.hangs:
 		return FirstStep - h.pending
 	}
 	return max(FirstStep, h.open) - h.pending
@@ -100,10 +109,10 @@ func (s *Step) doubtAt(at *State, x *logpb.Session, sc *logpb.Scope) doubt {
 	if !reports(x, sc) || !at.pooled(sc) {
 		return noDoubt
 	}
-	return s.doubt(x, sc, at.holding(x, sc))
+	return s.doubt(x, sc, s.holdingAt(at, x, sc))
 }
 
-// holding is like [State.holding], at this point of the entry.
+// holding is like [Step.holdingAt], at this point of the entry.
 func (c *contest) holding(x *logpb.Session) (h holding) {
 	for _, sc := range c.After.Scopes {
 		id, changed := c.leaders[sc.Spec.Id]
@@ -115,6 +124,7 @@ func (c *contest) holding(x *logpb.Session) (h holding) {
 		_, changed := c.leaders[had.Spec.Id]
 		if stillLed := c.incumbent != nil && had.Spec.Id == c.scope.Spec.Id; (!changed || stillLed) && sameSet(had, c.scope) {
 			h.count(x, had.Leader, receiver(had), had.Opening && !c.reported(had))
+			h.hangs = h.hangs || c.hangsAt(x, had)
 		}
 	}
 	return h

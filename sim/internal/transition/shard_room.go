@@ -164,7 +164,7 @@ func (c *contest) checkColdStart(x *logpb.Session) {
 func (s *Step) beyondStep(x *logpb.Session, sc *logpb.Scope) int {
 	a := s.After
 	if a.pooled(sc) && reports(x, sc) {
-		return -s.allowance(x, a.holding(x, sc))
+		return -s.allowance(x, s.holdingAt(a, x, sc))
 	}
 	if !a.pooled(sc) || s.age(x) >= core.Probation || a.countShards(func(o *logpb.Scope) bool { return o.Leader == x.Id }) >= 32 {
 		return math.MinInt32
