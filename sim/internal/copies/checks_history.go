@@ -16,8 +16,16 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
-// A registry starts at directProtocol, unless a copy of the release with oldProtocol creates it.
-const oldProtocol, directProtocol = 5, 7
+// A registry starts at directProtocol, unless a copy of an earlier release creates it.
+const oldProtocol, previousProtocol, directProtocol = 5, 7, 8
+
+// oldVersion returns the protocol of the world's old copies.
+func (w *World) oldVersion() uint32 {
+	if w.options.Seed%2 == 0 && w.episode == nil {
+		return previousProtocol
+	}
+	return oldProtocol
+}
 
 // history holds every entry that any server has accepted. Lost writes make it a tree.
 type history struct {

@@ -61,6 +61,7 @@ func (w *World) sample() {
 	default:
 		w.checkExpiries()
 		w.checkLeaders()
+		w.checkVacancies()
 		w.checkMoves()
 		w.checkTidying()
 		w.checkIdleCalls()
@@ -115,6 +116,18 @@ func (w *World) checkLeaders() {
 		if candidate > 0 && w.primary.end.state.ScopeCordons[id] == nil {
 			w.owe(d, min(candidate, w.calm()), limit)
 		}
+	}
+}
+
+// checkVacancies checks that a shard's wait ends while any copy is healthy, however its candidates come and go.
+func (w *World) checkVacancies() {
+	state := w.primary.end.state
+	if state.RulesVersion < transition.ReportRules || !w.mix.clocksAgree() {
+		return
+	}
+	for _, sc := range transition.OwedShards(state, registry.Limits{}) {
+		d := debt{check.VacancyDeadlineProperty, sc.Spec.Id, "a shard with candidates has been vacant", sc.Fence}
+		w.owe(d, w.watched(), core.DefaultMaxElectionWindow+w.mix.skew)
 	}
 }
 

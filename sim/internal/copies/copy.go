@@ -84,7 +84,7 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
 	}
 	if chance(rng, w.mix.old) {
-		c.version = oldProtocol
+		c.version = w.oldVersion()
 	} else if chance(rng, w.mix.newer) {
 		c.version++
 	}
@@ -111,7 +111,7 @@ func (c *appCopy) run(begin func(*appCopy)) {
 	begin(c)
 	for {
 		err := drive.Turn()
-		if err != nil && c.version == oldProtocol && c.seen.fetched.state.ActiveVersion > oldProtocol {
+		if err != nil && c.version < directProtocol && c.seen.fetched.state.ActiveVersion > c.version {
 			c.w.probe("old copy refused")
 			c.w.mix.old = 0
 			c.w.After(0, c.w.rescale)

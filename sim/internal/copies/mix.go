@@ -16,7 +16,7 @@ type mix struct {
 	notified  int // of the notifications, which arrive
 	cutShort  int // of the looks
 	newer     int // of the copies, which support a later protocol
-	old       int // of the copies, which support only oldProtocol
+	old       int // of the copies, which support only an earlier protocol
 	witnessed int // of the copies
 	sharing   int // of the copies, which run on one of two hosts and share its clock
 }

@@ -110,7 +110,9 @@ func (e *episode) play() {
 		e.holder, c.skew, c.client.MonotonicOnly = c, e.holderStep, e.kind == monotonicJob
 		c.onReady = func() { c.member = e.Attach() }
 	})
-	e.wait(2 * sec)
+	if e.wait(2 * sec); w.Over {
+		return
+	}
 	e.session = e.member.Session()
 	standby := w.primary.clone(w.newIdentity())
 	e.wait(between(w.rng, 0, e.ttl))
