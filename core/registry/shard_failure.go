@@ -58,10 +58,11 @@ func (g *Registry) countFailure(s *session) {
 }
 
 // countFailedOpen is called when a leader resigns. A shard counts only against the first worker that fails at it, because it
-// may be the shard that is broken. Call edit before.
+// may be the shard that is broken. That does not excuse a worker that has failed before and serves nothing. Call edit before.
 func (g *Registry) countFailedOpen(sc *scope) {
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || unixSeconds(g.entry.WallNs) < sc.Hold.GetReelectBefore()
-	if sc.Opening && !sc.OpenFailed && !asked && sc.leader.reports(sc) {
+	excused := sc.OpenFailed && (!sc.leader.retries() || g.shareOf(sc.leader, sc).open() > 0)
+	if sc.Opening && !excused && !asked && sc.leader.reports(sc) {
 		sc.OpenFailed = true
 		g.countFailure(sc.leader)
 	}

@@ -47,7 +47,15 @@ func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 		return slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
 	}
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || held(sc.Hold.GetReelectBefore(), s.WallNs)
-	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !sc.OpenFailed && !asked
+	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !asked && (!sc.OpenFailed || s.keepsFailing(c, sc))
+}
+
+// keepsFailing reports whether a worker has failed before, and serves no shard of the set when it gives this one up.
+func (s *Step) keepsFailing(c *logpb.Resign, sc *logpb.Scope) bool {
+	earlier := c.GivenUp[:slices.IndexFunc(c.GivenUp, func(l *logpb.Leadership) bool { return l.Scope == sc.Spec.Id })]
+	return onRetry(s.Before.leader(sc)) && s.Before.countShards(func(o *logpb.Scope) bool {
+		return o.Leader == sc.Leader && sameSet(o, sc) && !o.Opening && !includes(earlier, o)
+	}) == 0
 }
 
 // checkHangRemembered checks that a worker which expires without having opened any of its shards leaves a failure to its restart.
