@@ -127,9 +127,13 @@ func (a *app) finish(t core.Token) {
 func (a *app) prepare(t core.Token) {
 	a.m.w.tracef(t.Scope, "%s is to prepare for %s", a.m.processName(), t.Scope)
 	switch luck, flaky := a.m.w.workload.rng.IntN(8), !a.m.w.scenario.Uniform; {
-	case a.defect == failsPreparing && isShard(t.Scope), flaky && luck == 0:
+	case a.defect == failsPreparing && isShard(t.Scope):
+		a.decline(t, 0)
+	case a.defect == hangsPreparing && isShard(t.Scope):
+		a.decline(t, core.MaxPrepare) // the SDK then cancels the call
+	case flaky && luck == 0:
 		a.rest(t.Scope, 2*sec)
-	case a.defect == hangsPreparing && isShard(t.Scope), flaky && luck == 1: // as if it had not heard
+	case flaky && luck == 1: // as if it had not heard
 	default:
 		a.after(sec, func() { a.m.core.Ready(t.Scope) })
 	}

@@ -42,6 +42,14 @@ func restartingWorkers() Scenario {
 	return s
 }
 
+func fewWorkers() Scenario {
+	s := baseline("few-workers", "two workers crash and pause so often that shards have only new or unresponsive candidates")
+	s.Members, s.Scopes, s.ViewBytes, s.Duration, s.Quiet = 2, 30, 0, Duration(50*sec), Duration(10*sec)
+	s.Workload = Workload{EffectEvery: Duration(sec), OpenMax: Duration(sec)}
+	s.Faults = []FaultRate{fault("member-crash", 3*sec, 0, 0), fault("member-pause", 2*sec, sec, 1700*ms)}
+	return s
+}
+
 func (m *member) capacity() int {
 	if m.index%3 == 2 && !m.w.scenario.CapacityForAll {
 		return 0

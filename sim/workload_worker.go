@@ -92,6 +92,16 @@ func (a *app) beginWorker() {
 	}
 }
 
+// decline answers, after a time, that the member could not prepare.
+func (a *app) decline(t core.Token, after time.Duration) {
+	m, life := a.m, a.m.Incarnation
+	m.w.After(after, func() {
+		if m.Incarnation == life {
+			m.act(func(core.Time) { m.core.Prepared(t.Scope, t.Fence, false) })
+		}
+	})
+}
+
 // open opens a scope that the member has gained, if that is a shard.
 func (a *app) open(t core.Token) {
 	m := a.m
