@@ -220,7 +220,7 @@ func (r *trial) outage(kind judge.Kind, set func(on bool)) {
 	r.traffic(crew, 10)
 }
 
-// failover loses the writes of short jobs that ran beside long ones. A cluster loses its registrar instead.
+// failover loses the writes of short jobs that ran beside long ones. A cluster and etcd lose only their leader.
 func (r *trial) failover() {
 	crew := r.crew("long")
 	shortJobs := func(key string) {
@@ -229,14 +229,21 @@ func (r *trial) failover() {
 		}
 		r.await("returned", r.finite()...)
 	}
-	if r.server == nil {
+	switch {
+	case r.server == nil:
 		r.traffic(crew, 20)
 		r.fault(judge.Silent, "", func() {
 			r.AwaitRegistrar(patience).Kill()
 			r.traffic(crew, 10)
 			r.AwaitRegistrar(patience)
 		})
-	} else {
+	case r.server.Kind() == storeserver.Etcd:
+		r.traffic(crew, 20)
+		r.fault(judge.Down, "", func() {
+			r.setDown(true)
+			r.setDown(false)
+		})
+	default:
 		replica := filepath.Join(r.dir, "replica")
 		r.pause(1)
 		r.fault(judge.LostWrites, "", func() {
