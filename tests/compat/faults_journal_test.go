@@ -114,12 +114,14 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 	at := func(name string) judge.Time { return clock.At(r.events[name].at) }
 	called, command := r.events["called"].at, r.player.language == meshRun
 	c := judge.Call{
-		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait,
+		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait, Command: command,
 		Durable: direct && r.Key != "" && r.Work == forever, Signalled: at("cancelled") != judge.Never && (command || r.Style == "signal"),
 		Called: at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
 		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
 	}
-	if deadline := called.Add(seconds(r.Timeout)); r.Timeout > 0 && deadline.Before(time.Now()) {
+	deadline := called.Add(seconds(r.Timeout))
+	met := command && c.Began < clock.At(deadline) // --timeout limits only the wait
+	if r.Timeout > 0 && deadline.Before(time.Now()) && !met {
 		c.Due = min(c.Due, clock.At(deadline))
 	}
 	if command || r.Exit || r.Style == "fork" {

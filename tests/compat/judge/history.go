@@ -30,6 +30,7 @@ type Call struct {
 	Attempts  int    // 0 means no limit
 	NoWait    bool
 	Durable   bool          // its lease outlasts every outage of the test
+	Command   bool          // its function is a process, which can be stopped before its first instruction
 	Signalled bool          // a signal cancels it, which can strike just before the function's first instruction
 	Stalled   time.Duration // how much time the machine lost in the last second of the call
 

@@ -60,7 +60,12 @@ func (h History) abandoned(c Call) (spans []span) {
 
 // obstacles returns when something other than a live call may have kept c from its scope.
 func (h History) obstacles(c Call) []span {
-	return append(h.faults(c, Down, Silent, Cordon, Drain), h.abandoned(c)...)
+	return append(h.faults(c, Down, Silent, Overload, Cordon, Drain), h.abandoned(c)...)
+}
+
+// stoppedAtStart reports whether a command may have been started, but lost its lease before it could say so.
+func (h History) stoppedAtStart(c Call) bool {
+	return c.Command && touches(h.life(c), h.faults(c, Drain, Overload))
 }
 
 func touches(s span, others []span) bool { return slices.ContainsFunc(others, s.overlaps) }

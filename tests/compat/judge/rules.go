@@ -104,7 +104,7 @@ func (h History) keptOut(c Call) string {
 			reasons = append(reasons, span{o.Called, h.life(o).to + soon})
 		}
 	}
-	return problemIf(!touches(h.life(c), reasons), "turned away without a reason")
+	return problemIf(!touches(h.life(c), reasons) && !h.stoppedAtStart(c), "turned away without a reason")
 }
 
 // miscounted judges a key once, at its first call.
@@ -136,7 +136,7 @@ func (h History) doubtfulAttempts(c Call) (n int) {
 	wait := h.wait(c)
 	for _, f := range h.Faults {
 		during := wait.overlaps(span{f.From, f.To})
-		if f.concerns(c) && during && (f.Kind == Silent || f.Kind == Drain || f.Kind == Down && c.Called <= f.From) {
+		if f.concerns(c) && during && (f.Kind == Silent || f.Kind == Overload || f.Kind == Drain || f.Kind == Down && c.Called <= f.From) {
 			n++
 		}
 	}

@@ -76,12 +76,16 @@ var cases = []struct {
 	excuses:  []edit{fault(Cordon, 0, 30*s), func(_ *History, other, _ *Call) { other.runs(0, 22*s, Succeeded) }},
 	pretexts: []edit{func(_ *History, other, _ *Call) { other.Exited = other.Returned }},
 }, {
+	want:    "[free] turned away",
+	breach:  func(h *History, _, c *Call) { fault(Overload, 20*s, 21*s)(h, nil, nil); c.givesUp(Never, 21*s) },
+	excuses: []edit{func(_ *History, _, c *Call) { c.Command = true }},
+}, {
 	want: "[counted] 1 attempts for 0 calls",
 	breach: func(h *History, _, c *Call) {
 		h.isJob(c, "interrupted", 1)
 		c.Attempts, c.Returned, c.Outcome = 1, 21*s, Exhausted
 	},
-	excuses:  []edit{fault(Down, 20*s+s/2, 21*s), fault(Silent, 19*s, 21*s), func(_ *History, _, c *Call) { c.Returned, c.Killed = Never, 21*s }},
+	excuses:  []edit{fault(Down, 20*s+s/2, 21*s), fault(Silent, 19*s, 21*s), fault(Overload, 20*s, 21*s), func(_ *History, _, c *Call) { c.Returned, c.Killed = Never, 21*s }},
 	pretexts: []edit{fault(Down, 19*s, 21*s), func(_ *History, _, c *Call) { c.givesUp(21*s, 21*s) }},
 }, {
 	want:    "[counted] 0 attempts for 1 calls",
