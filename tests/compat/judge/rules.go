@@ -135,8 +135,9 @@ func (h History) miscounted(c Call) string {
 func (h History) doubtfulAttempts(c Call) (n int) {
 	wait := h.wait(c)
 	for _, f := range h.Faults {
-		during := wait.overlaps(span{f.From, f.To})
-		if f.concerns(c) && during && (f.Kind == Silent || f.Kind == Overload || f.Kind == Drain || f.Kind == Down && c.Called <= f.From) {
+		downAlready := slices.ContainsFunc(h.Faults, func(d Fault) bool { return d.Kind == Down && d.From <= f.From && f.From < d.To })
+		cuts := f.Kind == Silent || f.Kind == Drain || f.Kind == Overload && !downAlready || f.Kind == Down && c.Called <= f.From
+		if cuts && f.concerns(c) && wait.overlaps(span{f.From, f.To}) {
 			n++
 		}
 	}
