@@ -107,7 +107,7 @@ func (g *Registry) endSession(s *session, kind core.EventKind, reason string) {
 	g.end(s, kind, reason)
 	g.startFormation()
 	ballot := g.newBallot()
-	if reason == core.ReasonExpired && len(s.reported) == 0 {
+	if reason == core.ReasonExpired {
 		ballot.avoided = nextLives(s, g.entry.WallNs)
 	}
 	g.fillBy(&ballot)

@@ -44,6 +44,10 @@ func (g *Registry) admit(s *session, sc *scope, wallNs int64) admission {
 	switch {
 	case s.pauses(wallNs):
 		a = admission{0, ObstacleFailing, failing}
+	case s.isSuspect(wallNs):
+		if a.more -= has.open(); a.more <= 0 {
+			return admission{a.more, ObstacleQueued, unproven}
+		}
 	case s.retries(), g.hangs(s, sc, wallNs):
 	case has.open() > 0, sc.ownedBy(s) && (s.Resumed || s.SlowestOpenNs != 0): // only an outage or a cordon has taken its shards
 		return admission{max(firstMoves, has.open()) - has.pending(), ObstacleOpening, proven}

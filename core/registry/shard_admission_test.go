@@ -167,6 +167,42 @@ func TestAWorkerThatKeepsDyingMustOutliveItsLastLife(t *testing.T) {
 	}
 }
 
+func TestAWorkerThatKeepsDyingUnderNewNamesKeepsToItsFirstStep(t *testing.T) {
+	for _, overlaps := range []bool{true, false} {
+		s := serving(t)
+		id := s.worker("pod0", "reports=1")
+		s.serve(4, 2, 3, id)
+		for life := 1; life <= 4; life++ {
+			dead, name := id, fmt.Sprint("pod", life)
+			if !overlaps {
+				s.expireSession(dead)
+			}
+			if id = s.worker(name, "reports=1"); overlaps {
+				s.expireSession(dead)
+			}
+			s.wantShares("a:12 b:12")
+			s.serve(5, 2, 3, id)
+			s.wantShares("a:11 b:11 " + name + ":2")
+			if w := s.g.TroubledWorkers(9, int64(s.wall)); len(w) > 0 {
+				t.Errorf("the troubled workers are %v", w)
+			}
+		}
+		s.serve(9, 2, 3, id)
+		s.wantShares("a:8 b:8 pod4:8")
+	}
+}
+
+func TestAProcessWithTwoSessionsIsOneTroubledWorker(t *testing.T) {
+	s := serving(t)
+	for range 2 {
+		s.worker("c", "reports=1")
+		s.serve(15, 2, 3)
+	}
+	if w := s.g.TroubledWorkers(9, int64(s.wall)); len(w) != 1 || len(w[0].Unopened) != 2*firstMoves {
+		t.Errorf("the troubled workers are %v", w)
+	}
+}
+
 func TestDeadWorkersPassNoShardsToEachOther(t *testing.T) {
 	s := serving(t)
 	decide := func(kind logpb.KeeperDecision_Kind) {

@@ -45,6 +45,9 @@ func (s *session) onTrial(wallNs int64) bool { return s.retries() || s.pauses(wa
 func (g *Registry) setFailures(s *session, n uint32) {
 	g.editSession(s)
 	s.Failures, s.FailedNs, s.SlowestOpenNs = min(n, maxFailures), g.entry.WallNs, 0
+	if n == 0 {
+		s.FailedNs = 0
+	}
 }
 
 func (g *Registry) countFailure(s *session) {
@@ -121,9 +124,16 @@ func (g *Registry) bequeathFailures(s *session, reason string) {
 	if next := g.restartOf(s); next != nil && reason == core.ReasonExpired && w.IfRestarted+s.Failures > 0 {
 		g.setFailures(next, w.IfRestarted)
 	} else if w.IfResumed+w.IfRestarted > 0 {
-		kept := without(g.state.FailedWorkers, func(o *logpb.FailedWorker) bool { return apart(now, o.EndedNs) >= restartWithin })
-		g.state.FailedWorkers = append(slices.Clip(kept[max(0, len(kept)+1-maxFailedWorkers):]), w)
+		g.rememberFailed(w)
 	}
+	if reason == core.ReasonExpired || reason == core.ReasonExited {
+		g.suspectNextLives(s)
+	}
+}
+
+func (g *Registry) rememberFailed(w *logpb.FailedWorker) {
+	kept := without(g.state.FailedWorkers, func(o *logpb.FailedWorker) bool { return apart(w.EndedNs, o.EndedNs) >= restartWithin })
+	g.state.FailedWorkers = append(slices.Clip(kept[max(0, len(kept)+1-maxFailedWorkers):]), w)
 }
 
 // restartOf returns the newest session of the same lineage that joined while the lease of s ran out, or nil.
@@ -162,5 +172,7 @@ func (g *Registry) inheritFailures(s *session, latest []*logpb.Stand) {
 	}
 	if n > 0 {
 		g.setFailures(s, n)
+	} else if g.followsEarlyDeath(s) {
+		g.suspect(s)
 	}
 }

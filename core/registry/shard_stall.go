@@ -82,6 +82,25 @@ func (g *Registry) TroubledWorkers(n int, wallNs int64) []TroubledWorker {
 			paused = append(paused, w)
 		}
 	}
-	all := slices.Concat(stalled, paused)
+	all := mergeProcesses(slices.Concat(stalled, paused))
 	return all[:min(len(all), n)]
+}
+
+// mergeProcesses lists each process once. A restart has two sessions until the earlier one expires.
+func mergeProcesses(sessions []TroubledWorker) (all []TroubledWorker) {
+	at := map[string]int{}
+	for _, w := range sessions {
+		id := core.ProcessID(w.MemberID, w.Process)
+		i, listed := at[id]
+		if !listed {
+			at[id] = len(all)
+			all = append(all, w)
+			continue
+		}
+		first := &all[i]
+		first.Unopened = append(first.Unopened, w.Unopened...)
+		slices.Sort(first.Unopened)
+		first.UnopenedFor, first.RetryIn = max(first.UnopenedFor, w.UnopenedFor), max(first.RetryIn, w.RetryIn)
+	}
+	return all
 }

@@ -67,9 +67,15 @@ func (s *Step) paused(x *logpb.Session) bool {
 
 func onRetry(x *logpb.Session) bool { return x.Failures > 0 && x.SlowestOpenNs == 0 }
 
+// suspect reports whether a session is on probation, and has followed another process of its member that died on probation.
+func (s *Step) suspect(x *logpb.Session) bool {
+	return x.Failures == 0 && x.FailedNs != 0 && s.age(x) < core.Probation
+}
+
 // proven reports whether a session has shown that it can serve a shard, or need not.
 func (s *Step) proven(x *logpb.Session, sc *logpb.Scope, h holding) bool {
-	return !reports(x, sc) || !s.paused(x) && !onRetry(x) && !h.hangs && (h.open > 0 || owns(x, sc) && (x.Resumed || x.SlowestOpenNs != 0))
+	return !reports(x, sc) || !s.paused(x) && !onRetry(x) && !h.hangs && !s.suspect(x) &&
+		(h.open > 0 || owns(x, sc) && (x.Resumed || x.SlowestOpenNs != 0))
 }
 
 // allowance returns how many more shards may begin to move to a reporting session. It is negative if that has too many.
@@ -77,6 +83,8 @@ func (s *Step) allowance(x *logpb.Session, h holding) int {
 	switch {
 	case s.paused(x):
 		return -h.pending
+	case s.suspect(x):
+		return FirstStep - h.pending - h.open
 	case onRetry(x), h.hangs:
 		return FirstStep - h.pending
 	}
@@ -97,7 +105,7 @@ func (s *Step) doubt(x *logpb.Session, sc *logpb.Scope, h holding) doubt {
 	switch {
 	case s.proven(x, sc, h) || s.allowance(x, h) > 0:
 		return noDoubt
-	case h.open > 0:
+	case h.open > 0 && !s.suspect(x):
 		return failedButServes
 	case s.paused(x):
 		return failedAndServesNothing

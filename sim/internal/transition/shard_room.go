@@ -137,7 +137,7 @@ func (c *contest) avoids(x *logpb.Session) bool {
 		if x.Resumed {
 			return !foreign || c.age(x) >= core.ColdStart
 		}
-		return dead == nil || reportsAny(dead) || c.age(dead) >= core.Probation+ttl || x.Id < dead.Id || c.age(x) >= ttl
+		return dead == nil || c.age(dead) >= core.Probation+ttl || x.Id < dead.Id || c.age(x) >= ttl
 	}
 	return !other(x) && c.anyAble(func(x *logpb.Session) bool { return other(x) && !c.unearned[x.Id] })
 }
