@@ -55,7 +55,8 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginR
 	allowed, over := err == nil && !answer.GetCompleted(), ctx.Err() != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if allowed || err != nil && j.Attempts > 0 && j.finalRefusal(err) == nil { // the answer may have been lost
+	// The answer may have been lost. A verdict with a revision shows that the cluster is new enough to take a result.
+	if allowed || err != nil && j.since.Load() != 0 && j.finalRefusal(err) == nil {
 		j.begun = t.Fence
 	}
 	if allowed && !over {

@@ -109,7 +109,6 @@ type Call struct {
 	openID     string // the same for its opening
 	afterFetch uint64 // the number of fetches before the take was requested
 	plannedAt  uint64 // the revision after which the take may be appended
-	predicted  uint64 // the fence that it then gets
 }
 
 // Pending reports whether the call's take has no outcome yet. It has one once it was appended, or cannot be as far as this copy knows.

@@ -1,6 +1,7 @@
 package runqueue
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -34,20 +35,27 @@ func (c *Call) Outcome(g *registry.Registry) (o Outcome) {
 	}
 	t, led := g.Token(c.r.Scope())
 	own := led && (uint64(t.Session) == opened.GetSession() || slices.Contains(c.r.Sessions, uint64(t.Session)))
-	leader, _ := g.Session(t.Session)
-	switch running, began := g.JobHistory(c.r.Scope()).Running(), begun.GetVerdict() == core.KeyDue; {
-	case began && own && running != nil:
+	fence, began := electedAt(g, c.r.Scope(), stood.Revision), begun.GetVerdict() == core.KeyDue
+	switch running := g.JobHistory(c.r.Scope()).Running() != nil; {
+	case own && began && running && (t.Fence == fence || fence == 0):
 		o.Token, o.Attempts = t, begun.Attempts
-	case began && c.lastRunIsOwn(g):
-		o.Stranded = c.predicted
-	case own && running == nil && (len(leader.Stands) == 0 || t.Fence <= c.predicted): // a candidacy may have won it later
+	case own && t.Fence == fence && !running:
 		o.Token = t
+	case began:
+		o.Stranded = fence
 	}
 	return o
 }
 
-// lastRunIsOwn guards against a prediction from another plan than the one that was appended.
-func (c *Call) lastRunIsOwn(g *registry.Registry) bool {
-	job, _ := g.Job(c.r.Scope())
-	return c.predicted != 0 && job.LastRun.GetFence() == c.predicted && job.LastRun.Attempt == g.Reply(c.r.ID()).Attempts
+// electedAt returns the fence of an entry's first election for a scope, which is that of its take. It is 0 if there was none, or
+// its record is no longer kept.
+func electedAt(g *registry.Registry, scope string, revision uint64) uint64 {
+	records := g.State().History
+	i, _ := slices.BinarySearchFunc(records, revision, func(r *core.Record, revision uint64) int { return cmp.Compare(r.Revision, revision) })
+	for ; i < len(records) && records[i].Revision == revision; i++ {
+		if r := records[i]; r.Scope == scope && core.EventKind(r.Kind) == core.EventElected {
+			return r.Fence
+		}
+	}
+	return 0
 }

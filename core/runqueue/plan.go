@@ -148,12 +148,12 @@ func (p *plan) take(c *Call, session uint64) {
 		p.opened[opening] = session
 	}
 	p.elected++
-	c.plannedAt, c.predicted = p.g.Revision(), p.g.LastFence()+p.elected
+	c.plannedAt = p.g.Revision()
 	stand := proto.CloneOf(c.r.Stand)
 	stand.GetStand().Session = session
 	p.add(c, c.standing(), stand)
 	if begin := proto.CloneOf(c.work); begin != nil {
-		begin.Session, begin.Fence = session, c.predicted
+		begin.Session, begin.Fence = session, p.g.LastFence()+p.elected
 		p.add(c, c.r.ID(), &logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: begin}})
 	}
 	p.add(c, c.takeID+"w", &logpb.Command{Kind: &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: session, Selector: stand.GetStand().Selector}}})

@@ -71,7 +71,7 @@ func (q *Queue) Enter(at Moment, r *Request, takes bool) (*Call, error) {
 	}
 	c := calls[i]
 	if id := derivedID(r.ID()); id != c.takeID {
-		c.takeID, c.work, c.plannedAt, c.predicted = id, nil, 0, 0
+		c.takeID, c.work, c.plannedAt = id, nil, 0
 	}
 	c.r, c.openID, c.active = r, derivedID(r.Open.RequestId), c.active+1
 	if takes && !c.pending {

@@ -229,3 +229,16 @@ func TestALostWriteStopsOnlyTheRunThatItConcerns(t *testing.T) {
 		})
 	}
 }
+
+func TestALateRetryLearnsOfTheRunThatItMustGiveBack(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		runs := controlpb.NewLeadershipRunServiceClient(f.near(client.Options{}).Client)
+		request := &controlpb.TakeRunRequest{RequestId: "1", CallId: "c", Scope: "job", Key: "k", MaxAttempts: 1, ShareSession: true, Open: &controlpb.OpenSessionRequest{}}
+		lost, err := runs.TakeRun(f.Context(), request)
+		<-time.After(time.Minute)
+		again, laterErr := runs.TakeRun(f.Context(), request)
+		if err := errors.Join(err, laterErr); err != nil || again.Next != "take" || again.FenceToken != lost.FenceToken {
+			f.Errorf("got %v, and then %v: %v", lost, again, err)
+		}
+	})
+}
