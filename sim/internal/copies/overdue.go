@@ -59,6 +59,8 @@ type episode struct {
 	session         core.SessionID
 	fateAt, eventAt int64
 	storeAhead      time.Duration
+	watched         time.Duration // by the newcomers that have left
+	visitAt         int64
 	deadlines       map[string]int64 // of the countdowns, by the store's clock
 }
 
@@ -199,6 +201,8 @@ func (e *episode) visit() {
 	case e.event != storeStays:
 		from = e.eventAt
 	}
+	e.visitAt = w.Now
+	defer func() { e.watched += stays }()
 	due := e.mustEnd() && w.since(from) > e.ttl
 	w.startCopy(tool, func(c *appCopy) {
 		c.skew = e.newcomersStep
@@ -242,10 +246,10 @@ func (e *episode) checkExpiry(id core.SessionID) {
 	w.probe(probeOverdue)
 	twoWrong := e.storeAhead != 0 && (e.newcomersStep > e.holderStep || e.event == storeForgets)
 	switch {
-	case !e.datable():
-		w.failf(check.CountedSilenceProperty, episodeScope, "a newcomer ended session %d without watching it for its TTL (%s)", id, e.kind)
+	case !e.datable() && e.watched+w.since(e.visitAt) < e.ttl:
+		w.failf(check.CountedSilenceProperty, episodeScope, "newcomers ended session %d without watching it for its TTL (%s)", id, e.kind)
 	case e.member.Session() != id || e.member.Until(now) <= now:
-	case e.fate != holderStays && twoWrong:
+	case e.datable() && e.fate != holderStays && twoWrong:
 		w.probe(probeWrongClocks)
 	default:
 		w.failf(check.ExclusiveLeaseProperty, episodeScope, "session %d expired %v before the end of its lease", id, e.member.Until(now).Sub(now))
