@@ -166,9 +166,6 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	return code, err
 }
 
-// explainWithin bounds the question why a job was not elected.
-const explainWithin = 2 * time.Second
-
 // once reports whether the job's runs are recorded.
 func (j *Job) once() bool { return j.Key != "" || j.period() != client.Period{} }
 
@@ -225,23 +222,6 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 			return election{}, context.Cause(ctx)
 		}
 	}
-}
-
-// awaitElection is like await, and explains a timeout. It goes on waiting if this process has been elected after all, because
-// its run may have begun, and giving up would use an attempt for nothing.
-func (j *Job) awaitElection(c *campaign) (election, error) {
-	e, err := j.await(c.ctx, c.elected)
-	briefly := &Job{Signals: j.Signals, WaitFor: j.tick()}
-	for errors.Is(err, ErrNotElected) {
-		asking, cancel := context.WithTimeout(c.ctx, explainWithin)
-		why := j.Client.Explain(asking, j.Scope.ID)
-		cancel()
-		if _, leads := j.Client.Holds(j.Scope.ID); !leads && c.ctx.Err() == nil {
-			return election{}, &NotElected{Why: why}
-		}
-		e, err = briefly.await(c.ctx, c.elected)
-	}
-	return e, err
 }
 
 // tick is how often the fuse is told how long the lease is by now.

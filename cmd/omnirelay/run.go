@@ -192,11 +192,14 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 		return meshrun.Signalled(syscall.SIGTERM)
 	}
 	c, err := r.stand(cmd, note)
-	defer r.witness.Close()
+	defer func() {
+		if err != nil || r.plan.Close(c) { // otherwise the witness reports this exit
+			r.witness.Close()
+		}
+	}()
 	if err != nil {
 		return err
 	}
-	defer c.Close() // its session would expire all the same
 	command := supervisor.Command{Args: args, Env: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: site}
 	return r.plan.Supervise(cmd.Context(), c, command, signals, r.witness)
 }
