@@ -106,7 +106,10 @@ func (f *field) runCommand(s settings, actor string, command ...string) *runner 
 	if s.user != 0 {
 		program, command[0] = f.publish(program, 0o755), f.publish(command[0], 0o755)
 	}
-	args := slices.Concat(s.under, []string{program, "mesh", "run", "--scope", s.scope, "--ttl", ttl.String(), "-v"})
+	args := slices.Concat(s.under, []string{program, "mesh", "run", "--scope", s.scope, "-v"})
+	if !slices.Contains(s.flags, "--ttl") { // a repeated flag causes a warning
+		args = append(args, "--ttl", ttl.String())
+	}
 	r.cmd = exec.Command(args[0], args[1:]...)
 	r.cmd.Args = append(r.cmd.Args, f.identity(s.member, s.user)...)
 	r.cmd.Args = append(append(append(r.cmd.Args, s.flags...), "--"), command...)
