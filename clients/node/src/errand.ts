@@ -50,6 +50,7 @@ export class Errand {
   readonly #pool: Pool
   readonly #claim: Claim
   readonly #callId = randomUUID()
+  readonly #asked = new AbortController()
   #obstacle: Obstacle | undefined
   #busy: Error | undefined
   #watching: AbortController | undefined
@@ -160,6 +161,7 @@ export class Errand {
     }, over)
     const answer = await this.#pool.oldNodes.take(request, send, key && (() => askKey(claim.nodes, key, wait === longPoll.wait, over)))
     const { next, fenceToken } = answer
+    this.#asked.abort('answered')
     if (key && fenceToken && next !== 'run') await claim.giveBack(fenceToken) // an earlier attempt began a run, which has ended
     key?.accept(answer)
     this.#note(answer.obstacle, next === 'stop')
@@ -197,9 +199,13 @@ export class Errand {
       const ahead = this.#first
       this.#obstacle ??= { kind: 'led', detail: 'another call of this process is ahead in line' }
       await idle(waits || ahead.#hasLeft ? watchAfter : 0, turn, over)
-      if (over.aborted || this.#first === ahead && !ahead.#hasLeft) return false
+      if (over.aborted || this.#first === ahead && !ahead.#hasLeft) break
     }
-    return true
+    // The service orders jobs by their first requests, so those that are ahead in line must ask first.
+    for (const other of this.settings.store && waits ? this.#pool.lines.before(scope, this).reverse() : []) {
+      if (other.key) await idle(Infinity, other.#asked.signal, other.wish.left, turn, over)
+    }
+    return turn.aborted
   }
 
   async #watch(wait: string): Promise<string> {

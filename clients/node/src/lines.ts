@@ -8,6 +8,11 @@ export class Lines<W extends { arrival: number }> {
     return this.#lines.get(scope)?.[0]?.waiter
   }
 
+  before(scope: string, waiter: W): W[] {
+    const line = this.#lines.get(scope)?.map(each => each.waiter) ?? []
+    return line.slice(0, line.indexOf(waiter))
+  }
+
   /** The signal announces the turn. A waiter that comes back goes before those that arrived after it, except the first in line. */
   enter(scope: string, waiter: W): AbortSignal {
     const line = this.#lines.get(scope) ?? [{ waiter }]

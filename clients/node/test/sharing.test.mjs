@@ -63,6 +63,12 @@ export default function () {
     assert.deepEqual(order, [0, 1, 2, 3, 0, 1, 2, 3])
   })
 
+  it('jobs that wait for long run in the order of their arrival', async () => {
+    const order = []
+    await many(12, n => once('queue', `k${n}`, () => order.push(n) && delay(n ? 0 : 2500), { ttl, log() {} }))
+    assert.deepEqual(order, [...Array(12).keys()])
+  })
+
   it('later calls use the connections of earlier ones', needsNodes, async t => {
     const route = await proxy(t), options = { ttl, ...route.options }
     await lead('reuse/warm', async () => { for (let n = 0; n < 20; n++) await lead('reuse', () => {}, options) }, options)

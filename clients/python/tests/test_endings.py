@@ -140,6 +140,19 @@ class EndingsTest(SharingCase):
         asyncio.run(main())
         self.assertEqual(order[:8], list(range(8)))
 
+    def test_jobs_that_wait_for_long_run_in_the_order_of_their_arrival(self) -> None:
+        order: list[int] = []
+
+        async def work(lease: aio.Lease) -> None:
+            order.append(int(lease.key))
+            await asyncio.sleep(0 if order[1:] else 2.5)
+
+        async def main() -> None:
+            await asyncio.gather(*(aio.once(self.scope, str(n), work, **self.options) for n in range(12)))
+
+        asyncio.run(main())
+        self.assertEqual(order, list(range(12)))
+
     def test_calls_have_no_threads_of_their_own(self) -> None:
         async def main() -> None:
             async with contextlib.AsyncExitStack() as locks:

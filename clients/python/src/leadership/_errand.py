@@ -37,7 +37,7 @@ class Errand:
         self._link, self._id = self._claim.link, secrets.token_hex(16)
         self._obstacle = self._told = ""
         self._report_at = math.inf
-        self._watches_key = False
+        self._watches_key = self._has_asked = False
 
     def start(self) -> None:
         """This is the only method that the caller's thread runs."""
@@ -126,6 +126,9 @@ class Errand:
             return await link.send(TAKE, {**request, "requestId": secrets.token_hex(16), "wait": f"{wait}s"}, self._is_over, wait)
 
         answer = await self._pool.old_nodes.take(request, send, lambda: _old_nodes.ask_key(link, call.key, wait, self._is_over))
+        if not self._has_asked:
+            self._has_asked = True
+            self._pool.lines.wake_after(call.scope, self)
         if answer["next"] != "run" and answer.get("fenceToken") and call.key:  # an earlier attempt began a run, which has ended
             await self._claim.report(answer["fenceToken"], UNSTARTED)
         if call.key:
@@ -161,8 +164,15 @@ class Errand:
             patience = _WATCH_AFTER if call.waits or ahead.call.has_left else 0
             await until(lambda: self._has_turn() or self._is_over(), min(_clock.now() + patience, call.deadline))
             if self._is_over() or (lines.first(call.scope) is ahead and not ahead.call.has_left):
-                return False
+                if self._pool.is_direct and call.waits:
+                    await until(self._may_ask)
+                return self._has_turn()
         return True
+
+    def _may_ask(self) -> bool:
+        """The service orders jobs by their first requests, so those that are ahead in line must ask first."""
+        ahead = self._pool.lines.before(self.call.scope, self)
+        return self._is_over() or all(other._has_asked or not other.call.key for other in reversed(ahead))
 
     async def _watch(self, wait: float = LONG_POLL) -> str:
         if wait == LONG_POLL:  # the service keeps the call's place

@@ -20,6 +20,13 @@ class Lines(Generic[W]):
     def first(self, scope: str) -> W | None:
         return line[0] if (line := self._lines.get(scope)) else None
 
+    def before(self, scope: str, waiter: W) -> list[W]:
+        return self._lines[scope][: self._lines[scope].index(waiter)]
+
+    def wake_after(self, scope: str, waiter: W) -> None:
+        if waiter in (line := self._lines.get(scope, []))[:-1]:
+            line[line.index(waiter) + 1].wake()
+
     def enter(self, scope: str, waiter: W) -> None:
         """A waiter that comes back goes before those that arrived after it, except the one that has the turn."""
         if waiter not in (line := self._lines.setdefault(scope, [waiter])):
