@@ -15,7 +15,9 @@
 //     and jobs that one version completes and the other skips.
 //   - Outcomes: a name can stay while its meaning changes, so TestOutcomes repeats the scenarios in testdata/outcomes.
 //
-// With -short, they still compare the names and open the fixtures of every release. Upgrades, programs and outcomes then
+// TestFaults uses the same builds to run the clients under faults; see CONTRIBUTING.md.
+//
+// With -short, the tests still compare the names and open the fixtures of every release. Upgrades, programs and outcomes then
 // cover only the newest release, on raft and PostgreSQL.
 package compat_test
 
