@@ -15,6 +15,7 @@ type lossCauses struct {
 	closed, replaced         map[core.SessionID]bool // at the member's request
 	released                 map[core.SessionID]bool // an elector has given its Lease up
 	exited                   map[core.SessionID]bool // a witness saw the exit of its process
+	takes                    map[string]bool         // by correlation id; a take resigns at once if its run is refused
 	suspectedAt              map[*member]int64       // when gossip last called it suspect or dead
 }
 
@@ -22,7 +23,7 @@ func newLossCauses() lossCauses {
 	return lossCauses{
 		resigned: map[uint64]bool{}, asked: map[uint64]bool{}, evicted: map[uint64]bool{},
 		closed: map[core.SessionID]bool{}, replaced: map[core.SessionID]bool{}, suspectedAt: map[*member]int64{},
-		exited: map[core.SessionID]bool{}, released: map[core.SessionID]bool{},
+		exited: map[core.SessionID]bool{}, released: map[core.SessionID]bool{}, takes: map[string]bool{},
 	}
 }
 
@@ -52,7 +53,7 @@ func (c *checks) checkCause(r *core.Record) {
 	if !kind.EndsLeadership() {
 		return
 	}
-	caused := c.causes.resigned[r.Fence]
+	caused := c.causes.resigned[r.Fence] || c.causes.takes[r.CorrelationId]
 	switch r.Reason {
 	case core.ReasonSessionEnded:
 		caused = c.causes.closed[id]

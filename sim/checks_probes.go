@@ -84,6 +84,7 @@ var mustHit = []expectedProbes{
 		"MEMBER_OBSERVED", "EXPIRED process-exited", "SPLIT_BRAIN leader-gone", "SPLIT_BRAIN two-claimants", "deadline cancelled",
 		"deadline pending at a received snapshot", "member refused unavailable", "operator refused limit",
 		"job completed", "job skipped", "job result too late", "job key superseded", "job key exhausted", "JOB_CHANGED",
+		"run taken", "lock taken", "take got nothing", "taken with a new session", "run given back",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{
 		"NODE_ADDED", "NODE_PROMOTED", "NODE_REMOVED", "REGISTRAR_MOVED", "deadline pending at a restart from a snapshot",

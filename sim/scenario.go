@@ -131,6 +131,7 @@ type Workload struct {
 	ResignEvery Duration // per member
 	CloseEvery  Duration // per member
 	RunEvery    Duration // per member: it runs a job on a scope that it leads, for up to FinishMax
+	TakeEvery   Duration // per member: it takes a job or a lock with one command
 	FinishMax   Duration // the longest a holder takes to finish when asked
 	OpenMax     Duration // the longest a member takes to open a shard, which it then reports; 0: no member reports
 	StuckOneIn  int      // one in so many holders does not finish for up to 10 s; 0: none

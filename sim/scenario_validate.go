@@ -128,7 +128,7 @@ func (s *Scenario) validateWorkload(v *validator) {
 	}{
 		{"effect", w.EffectEvery}, {"resign", w.ResignEvery}, {"close", w.CloseEvery}, {"transfer", w.TransferEvery},
 		{"cancel", w.CancelEvery}, {"cordon", w.CordonEvery}, {"retire", w.RetireEvery}, {"read", w.ReadEvery},
-		{"evict", w.EvictEvery}, {"greed", w.GreedEvery}, {"nodes", w.NodesEvery}, {"run", w.RunEvery},
+		{"evict", w.EvictEvery}, {"greed", w.GreedEvery}, {"nodes", w.NodesEvery}, {"run", w.RunEvery}, {"take", w.TakeEvery},
 		{"demand", w.DemandEvery}, {"refused", w.RefusedEvery}, {"upgrade", w.UpgradeEvery},
 		{"process", w.ProcessEvery}, {"assign", w.AssignEvery}, {"zone", w.ZoneEvery}, {"park", w.ParkEvery}, {"shutdown", w.ShutdownEvery},
 	} {

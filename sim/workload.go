@@ -78,6 +78,7 @@ func (l *workload) operate() {
 	if s.JobOptions {
 		l.every(s.RunEvery.D(), l.touchJob)
 	}
+	l.every(4*s.TakeEvery.D(), l.visit)
 	l.every(s.UpgradeEvery.D(), l.changeVersion)
 	l.every(4*s.DemandEvery.D(), l.adoptTask)
 	l.beginOptions()

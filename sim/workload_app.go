@@ -39,6 +39,7 @@ func (a *app) begin() {
 	a.every(wl.CloseEvery.D(), a.close)
 	a.every(wl.ShutdownEvery.D(), a.shutDown)
 	a.every(wl.RunEvery.D(), a.beginRun)
+	a.every(wl.TakeEvery.D(), a.take)
 	a.every(wl.DemandEvery.D(), a.demand)
 	a.every(wl.AssignEvery.D(), a.coordinate)
 	if a.m.standing.only != nil {

@@ -22,6 +22,7 @@ type jobRun struct {
 	key       string
 	begun     *logpb.BeginRun // nil until the registry has allowed the run
 	succeeded bool
+	givenBack bool
 	// followed means that nothing may erase the key or stand in for it, so that check.RunOnce can follow it to its end.
 	followed bool
 	// relocatedAt is the latest jump before the run. A later one may lose the beginning of the key's next run.
@@ -172,6 +173,8 @@ func (a *app) runAnswered(c *lease.MemberChange) {
 	switch {
 	case c.Reason != "":
 		w.probe("job result too late")
+	case run.givenBack:
+		w.checkGivenBack(c.Token)
 	case run.succeeded && run.followed && run.relocatedAt == w.relocatedAt:
 		w.probe("job completed")
 		w.checks.runOnce.Recorded(w.Now, c.Token.Scope, run.key, c.Token.Fence)

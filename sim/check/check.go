@@ -51,6 +51,14 @@ const (
 	UndisturbedRunProperty Property = "UndisturbedRun"
 	// KeptKeysProperty is broken when a job forgets a key that could run again, and leaves no record or no horizon.
 	KeptKeysProperty Property = "KeptKeys"
+	// TakenFenceProperty is broken when a take predicts, or tells its caller, another session or fence than it has won.
+	TakenFenceProperty Property = "TakenFence"
+	// ReleasedRunProperty is broken when a copy keeps a scope or a candidacy for a caller that has left.
+	ReleasedRunProperty Property = "ReleasedRun"
+	// ArrivalOrderProperty is broken when a take overtakes a waiter that has a higher priority, or the same and came earlier.
+	ArrivalOrderProperty Property = "ArrivalOrder"
+	// CountedAttemptsProperty is broken when work starts without using an attempt, or a run that was given back uses one.
+	CountedAttemptsProperty Property = "CountedAttempts"
 	// CommandEffectProperty is broken by a command that is accepted or refused wrongly, or that does not do what it says.
 	CommandEffectProperty Property = "CommandEffect"
 	// SoundStateProperty is broken by a registry that contradicts itself, or that changes without a cause in the log.

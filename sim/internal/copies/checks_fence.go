@@ -19,14 +19,16 @@ func newFenceChecks() fenceChecks {
 	return fenceChecks{order: map[core.Claim]int{}, guard: core.NewGuard(nil), accepted: map[string]int{}}
 }
 
-// longestLease is the longest TTL or unfinished wait after e.
+// longestLease is the longest TTL of a service, or unfinished wait, after e.
 func (e *entry) longestLease() time.Duration {
 	if e == nil {
 		return 0
 	}
 	longest := e.state.WaitNs
 	for _, s := range e.sessions() {
-		longest = max(longest, s.TtlNs)
+		if !core.IsJobLease(time.Duration(s.TtlNs)) {
+			longest = max(longest, s.TtlNs)
+		}
 	}
 	return time.Duration(longest)
 }

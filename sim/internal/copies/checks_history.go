@@ -132,6 +132,9 @@ func (w *World) follow(v *server, stored *store.Entry) {
 	for _, r := range out.Records {
 		w.checkFence(v, r)
 	}
+	if w.takes != nil {
+		w.takes.checkEntry(e, out)
+	}
 	w.options.Workload.Follow(out.Records)
 	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetFollowAssignments() != nil }) {
 		w.probe("assignment followed")

@@ -1,6 +1,8 @@
 package copies
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -11,14 +13,17 @@ import (
 )
 
 type leaseChecks struct {
-	writtenAt map[core.Ack]int64 // when any server first had each renewal
-	overlapTo int64              // until then a broken assumption lets any leases overlap
+	writtenAt map[core.Ack]int64      // when any server first had each renewal
+	misjudged map[core.SessionID]bool // closed as idle by a wrong clock
+	overlapTo int64                   // until then a broken assumption lets any leases overlap
 }
 
 // renewal holds the highest numbers of a session that a server has had.
 type renewal struct{ latest, beforeMark uint64 }
 
-func newLeaseChecks() leaseChecks { return leaseChecks{writtenAt: map[core.Ack]int64{}} }
+func newLeaseChecks() leaseChecks {
+	return leaseChecks{writtenAt: map[core.Ack]int64{}, misjudged: map[core.SessionID]bool{}}
+}
 
 func (w *World) noteRenewal(v *server, id core.SessionID, number uint64) {
 	r := v.renewals[id]
@@ -59,7 +64,7 @@ func (w *World) checkView(c *appCopy, v *core.View) {
 	if c.seen.applied.session(v.Session) != nil {
 		w.probe("session forfeited")
 	}
-	if max(w.history.lostAt, w.history.endedAt) < c.seen.ackedAt && c.seen.snapshots == 0 {
+	if max(w.history.lostAt, w.history.endedAt) < c.seen.ackedAt && c.seen.snapshots == 0 && !w.leases.misjudged[v.Session] {
 		w.failf(check.KeptSessionProperty, "", "%s lost session %d while its lease was valid, although the store has lost nothing", c.Name, v.Session)
 	}
 }
@@ -76,6 +81,9 @@ func (w *World) checkLeaseRules(v *server, out *registry.Outcome) {
 		if s := e.parent.session(core.SessionID(c.GetKeeper().GetSession())); s != nil {
 			w.checkDecision(v, s, c.GetKeeper().Kind)
 		}
+		if s := e.parent.session(core.SessionID(c.GetCloseSession().GetSession())); s != nil && strings.HasPrefix(c.RequestId, "idle/") {
+			w.checkIdle(e, s)
+		}
 		if s := e.parent.session(core.SessionID(c.GetCloseSession().GetSession())); s != nil && c.GetCloseSession().Exited {
 			w.probe("witnessed exit")
 			if w.progress.byName[s.MemberId].Up {
@@ -85,6 +93,17 @@ func (w *World) checkLeaseRules(v *server, out *registry.Outcome) {
 	}
 	if wait := time.Duration(e.parent.state.WaitNs); !e.state.Forming && w.since(e.jump.at) < wait {
 		w.failf(check.CountedSilenceProperty, "", "elections resume %v after a jump that must wait for %v", w.since(e.jump.at), wait)
+	}
+}
+
+// checkIdle checks that a session which an entry closes as idle holds nothing. With wrong clocks, its copy may be healthy.
+func (w *World) checkIdle(e *entry, s *logpb.Session) {
+	if len(s.Stands) > 0 || slices.ContainsFunc(e.parent.state.Scopes, func(sc *logpb.Scope) bool { return sc.Leader == s.Id }) {
+		w.failf(check.CausedLossProperty, "", "entry %d closes session %d as idle, but it leads or campaigns", e.Index, s.Id)
+	}
+	if !w.mix.clocksAgree() {
+		w.hurt(w.progress.byName[s.MemberId], w.Now)
+		w.leases.misjudged[core.SessionID(s.Id)] = true
 	}
 }
 

@@ -50,6 +50,7 @@ type appCopy struct {
 	replica *replica.Replica
 	app     Application   // nil for a tool
 	member  *lease.Member // nil until it is attached
+	taker   *taker        // app, in the episode of takes
 	client  *store.Client
 	inbox   []log.Input
 	emitted []replica.Emission
@@ -91,6 +92,9 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 	if r != tool {
 		c.app, c.Process = w.options.Workload.Launch(*c.Process, c.ttl)
 	}
+	if a, ok := c.app.(*taker); ok {
+		c.taker, a.c = a, c
+	}
 	c.OnEnd = c.ended
 	w.copies = append(w.copies, c)
 	w.progress.byName[name] = c
@@ -103,6 +107,9 @@ func (c *appCopy) run(begin func(*appCopy)) {
 		ID: c.id, Voters: []core.NodeID{c.id}, Name: c.Name, ClusterID: store.DirectCluster, Store: true, DirectTTL: c.ttl,
 		FormationWindow: ms, SnapshotEntries: c.w.mix.snapshotEntries, Seed: c.Rand.Uint64(), RebalanceInterval: c.w.options.Rebalance,
 		MaxVersion: c.version, BootID: c.bootID,
+	}
+	if c.taker != nil {
+		cfg.Planner = c.taker.queue
 	}
 	var err error
 	c.replica, err = replica.New(cfg, log.Boot{}, c.now())
@@ -138,6 +145,9 @@ func (c *appCopy) nextTurn() int64 {
 	if c.member != nil {
 		due = min(due, c.member.Deadline())
 	}
+	if c.taker != nil {
+		due = min(due, c.taker.deadline())
+	}
 	return max(soon, c.Clock.When(due))
 }
 
@@ -149,6 +159,10 @@ func (c *appCopy) deliver() {
 		}
 		for _, m := range e.Members {
 			c.w.checkAck(c, m.Message.Ack)
+			if m.Conn > 1 {
+				c.taker.holders[m.Conn-1].Step(c.now(), m.Message)
+				continue
+			}
 			c.w.checkView(c, m.Message.View)
 			c.app.Step(m.Message)
 		}
@@ -193,6 +207,9 @@ func (c *appCopy) Drain() []log.Input {
 	c.inbox = c.inbox[n:]
 	for i := range inputs {
 		c.w.noteReply(c, inputs[i].Store)
+		if r := inputs[i].Store; r != nil && c.taker != nil {
+			c.taker.identity = cmp.Or(r.Identity, c.taker.identity)
+		}
 	}
 	return inputs
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Every seed ends with an episode on a new store. One copy holds a long lease, and newcomers on new machines stay for less
-// than that lease, so only the clocks can end it. The clocks of the store and the hosts may be wrong.
+// than that lease, so only the clocks or the sum of their waits can end it. The clocks of the store and the hosts may be wrong.
 
 const (
 	episodeScope = "job"
@@ -58,14 +58,14 @@ type episode struct {
 	member          *lease.Member
 	session         core.SessionID
 	fateAt, eventAt int64
-	storeAhead      time.Duration
-	watched         time.Duration // by the newcomers that have left
 	visitAt         int64
+	watched         time.Duration // by the newcomers before the current one, who pass it on in a tally
+	storeAhead      time.Duration
 	deadlines       map[string]int64 // of the countdowns, by the store's clock
 }
 
-// playEpisode adds the result of an episode to that of w.
-func (w *World) playEpisode() {
+// playEpisode adds the result of an episode to that of w, and returns its world.
+func (w *World) playEpisode() *World {
 	e, o := drawEpisode(w.Source("episode")), w.options
 	o.Workload, o.Faulty = e, time.Duration(kernel.Never)
 	x := New(o)
@@ -79,6 +79,7 @@ func (w *World) playEpisode() {
 	e.play()
 	w.result = x.result
 	w.Digest.Words(x.Digest.Sum())
+	return x
 }
 
 func drawEpisode(rng *rand.Rand) *episode {
@@ -88,7 +89,7 @@ func drawEpisode(rng *rand.Rand) *episode {
 		fate:  pick(rng, holderDies, holderDies, holderCutOff, holderCutOff, holderStays),
 		event: pick(rng, storeStays, storeStays, storeStays, storeRestarts, storeForgets, storeMoves, storeSleeps),
 	}
-	if e.kind == longService || e.event != storeStays { // the checks of a jump expect it to wait for every lease
+	if e.kind == longService || e.event != storeStays { // a jump then waits for the lease
 		e.ttl = 30 * sec
 	}
 	if e.event == storeSleeps { // a store with countdowns keeps its identity when it restarts
@@ -202,7 +203,6 @@ func (e *episode) visit() {
 		from = e.eventAt
 	}
 	e.visitAt = w.Now
-	defer func() { e.watched += stays }()
 	due := e.mustEnd() && w.since(from) > e.ttl
 	w.startCopy(tool, func(c *appCopy) {
 		c.skew = e.newcomersStep
@@ -214,6 +214,7 @@ func (e *episode) visit() {
 	if e.wait(stays); due && e.live() {
 		w.failf(check.BoundedExpiryProperty, episodeScope, "a newcomer that started more than a lease after the crash did not end it in %v", stays)
 	}
+	e.watched += stays
 }
 
 // tick shows a server the time.
@@ -249,7 +250,7 @@ func (e *episode) checkExpiry(id core.SessionID) {
 	case !e.datable() && e.watched+w.since(e.visitAt) < e.ttl:
 		w.failf(check.CountedSilenceProperty, episodeScope, "newcomers ended session %d without watching it for its TTL (%s)", id, e.kind)
 	case e.member.Session() != id || e.member.Until(now) <= now:
-	case e.datable() && e.fate != holderStays && twoWrong:
+	case e.fate != holderStays && twoWrong && e.datable():
 		w.probe(probeWrongClocks)
 	default:
 		w.failf(check.ExclusiveLeaseProperty, episodeScope, "session %d expired %v before the end of its lease", id, e.member.Until(now).Sub(now))

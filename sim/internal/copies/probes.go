@@ -40,6 +40,7 @@ func Missing(probes map[string]int) []string {
 		"idle calls counted", "last copy left", "entry applied without a fetch",
 		probeOverdue, probeWrongClocks, plainJob, oldJob, monotonicJob, longService, holderDies, holderCutOff, holderStays,
 		storeStays, storeRestarts, storeForgets, storeMoves, storeSleeps, probeOldProtocol,
+		probeNewSession, probeKnownSession, probeLockTaken, probeSharedEntry, probeLostOutcome, probeGivenBack, probeUnclaimed, probeInOrder, probeExhausted,
 	}
 	for _, f := range features() {
 		wanted = append(wanted, f.name)

@@ -60,6 +60,7 @@ type World struct {
 	servers int
 
 	episode *episode // nil in the main part of a run
+	takes   *takes   // nil outside the episode of takes
 
 	history  history
 	leases   leaseChecks
@@ -99,7 +100,9 @@ func (w *World) Play() Result {
 		w.checkEnd()
 	}
 	if !w.Over {
-		w.playEpisode()
+		if x := w.playEpisode(); len(x.result.Violations) == 0 {
+			w.playTakes(x.Now)
+		}
 	}
 	return w.result
 }

@@ -71,7 +71,7 @@ func (s *Step) checkCandidacy(sc *logpb.Scope) {
 		return
 	}
 	if !s.any(func(c *logpb.Command) bool {
-		return c.GetWithdraw() != nil || c.GetDeclareScopes() != nil || len(c.GetResign().GetRests()) > 0 ||
+		return c.GetWithdraw() != nil || c.GetStand().GetOnce() || c.GetDeclareScopes() != nil || len(c.GetResign().GetRests()) > 0 ||
 			c.GetCordon() != nil || c.GetCordonScopes() != nil || c.GetObserveMembers() != nil
 	}) {
 		s.Fail(check.EligibleOnlyProperty, sc.Spec.Id, "revision %d elects session %d for {%v}, which it may not lead", s.After.Revision, x.Id, sc)

@@ -186,7 +186,7 @@ func (s *Step) checkKeysKept(had *logpb.Job) {
 				return o.Result == succeeded && o.Period.GetSchedule() == k.Period.GetSchedule()
 			}), kept, id, "forgot %s, the latest success of its schedule", k.Key)
 		case !forRoom:
-			s.promise(is.Attempts >= k.Attempts && (k.Result != succeeded || is.Result == succeeded), kept, id, "changed {%v} into {%v}", k, is)
+			s.promise(is.Attempts+s.givenBack(id) >= k.Attempts && (k.Result != succeeded || is.Result == succeeded), kept, id, "changed {%v} into {%v}", k, is)
 		}
 	}
 }
@@ -221,6 +221,13 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 		s.want(same(had, now), id, "began no run, but changed the job")
 		return
 	}
+	s.checkBegun(c)
+}
+
+// checkBegun checks the job after a run has begun.
+func (s *Step) checkBegun(c *logpb.BeginRun) {
+	b, id := s.Before, c.Scope
+	had, now := b.job(id), s.After.job(id)
 	begun := &logpb.Run{
 		Key: c.Key, MemberId: b.session(c.Session).MemberId, Fence: c.Fence, Result: running, StartedNs: s.WallNs, Period: c.Period, MaxRunNs: c.MaxRunNs,
 	}
@@ -229,7 +236,7 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 	}
 	s.want(proto.Equal(now.GetLastRun(), begun) && now.PeriodNs == c.PeriodNs && now.OverdueAfterNs == c.OverdueAfterNs, id, "left the run {%v}", now.GetLastRun())
 	s.want(same(now.GetEarlierSuccess(), lastSuccess(had)), id, "lost the job's last success")
-	if k, attempts := keyOf(now, c.Key, c.Period), keyOf(had, c.Key, c.Period).GetAttempts()+1; detailed {
+	if k, attempts := keyOf(now, c.Key, c.Period), keyOf(had, c.Key, c.Period).GetAttempts()+1; b.RulesVersion >= jobRules {
 		s.want(k.GetResult() == running && k.Attempts == attempts && s.result.Attempts == attempts && k.Revision == s.After.Revision,
 			id, "left the key {%v} in attempt %d", k, attempts)
 	}
@@ -258,6 +265,7 @@ func (s *Step) finishRuns(c *logpb.Resign) {
 		switch {
 		case now == nil: // it was retired
 		case accepts(o):
+			s.checkAttempts(o, had, now)
 			done := o.Succeeded || completed(had, run.Key, run.Period)
 			s.promise(now.LastRun.GetResult() == want && now.LastRun.Error == o.Error, check.RunOnceProperty, o.Scope, "has the run {%v}", now.LastRun)
 			s.promise(completed(now, run.Key, run.Period) == done || s.recordFor(o.Scope, core.ReasonHistoryShortened) != nil,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
 const (
@@ -117,6 +118,9 @@ func (s *Step) moveRegistrar(c *logpb.MoveRegistrar) {
 		refusal{c.To != "" && to == nil, core.CodeNotFound},
 		refusal{to != nil && to.Stage != voter, core.CodeConflict},
 	)
-	move := s.Outcome.Move
-	s.want(moved == (move != nil) && (move == nil || uint64(move.To) == to.GetId()), "", "told the registrar %v", move)
+	move, want := s.Outcome.Move, s.earlier.Move
+	if moved {
+		want = &registry.RegistrarMove{To: core.NodeID(to.GetId())}
+	}
+	s.want(move == want || move != nil && want != nil && *move == *want, "", "told the registrar %v", move)
 }

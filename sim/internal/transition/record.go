@@ -27,7 +27,7 @@ func (s *Step) checkAudit() {
 	b, a := s.Before, s.After
 	s.sound(a.NextAuditSeq == b.NextAuditSeq+uint64(len(s.Outcome.Records)), "", "the audit trail has not grown by the entry's records")
 	for i, r := range s.Outcome.Records {
-		s.sound(r.Seq == b.NextAuditSeq+uint64(i) && r.Ordinal == uint32(i+1) || a.JumpedTo != b.JumpedTo, r.Scope, "{%v} is out of order", r)
+		s.sound(r.Seq == b.NextAuditSeq+uint64(i) && r.Ordinal == uint32(len(s.earlier.Records)+i+1) || a.JumpedTo != b.JumpedTo, r.Scope, "{%v} is out of order", r)
 		s.sound(a.RulesVersion >= traceRules || core.DetailsOf(r).Run == core.RunDetails{}, r.Scope, "{%v} describes a run, which older nodes would not", r)
 		if len(s.Outcome.Commands) != 1 {
 			continue
@@ -65,7 +65,7 @@ func (s *Step) checkLeadershipRecord(r *core.Record) {
 		at = s.Before
 	}
 	sc, x := at.scope(r.Scope), at.session(r.Session)
-	if sc.GetFence() != r.Fence || x == nil { // the leadership began and ended in this entry
+	if sc.GetFence() != r.Fence || x == nil || sc.Leader == 0 && s.Outcome.Commands[0].GetStand().GetOnce() { // the leadership began and ended in this entry
 		return
 	}
 	s.sound(r.Session == sc.Leader && r.MemberId == x.MemberId && r.Address == x.Address && r.Term == sc.Term &&

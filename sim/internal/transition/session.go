@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -182,7 +183,9 @@ func (s *Step) jump(c *logpb.JumpFence) {
 	s.want(min(a.NextFence, a.NextSession, a.Revision) >= max(c.To, c.Above+1, b.NextFence), "", "did not advance every counter")
 	longest := max(c.LongestTtlNs, b.WaitNs)
 	for _, x := range b.Sessions {
-		longest = max(longest, x.TtlNs)
+		if !c.Suspend || !core.IsJobLease(time.Duration(x.TtlNs)) { // a suspended job keeps its scope until its lease ends
+			longest = max(longest, x.TtlNs)
+		}
 	}
 	left := 0
 	if c.Suspend {

@@ -36,14 +36,19 @@ type Step struct {
 
 	command *logpb.Command // the entry's only command; nil: it has none or several
 	result  *core.Result
+	// earlier is the outcome of the preceding commands, if the step is only a part of its entry.
+	earlier registry.Outcome
 }
 
-// Check checks the step. The effect of a command is checked only if the entry holds no other command.
+// Check checks the step.
 func (s *Step) Check() {
 	s.checkState()
 	s.checkChanges()
 	s.checkJobs()
 	s.checkJobRoom()
+	if len(s.Outcome.Commands) > 1 {
+		s.checkBatch()
+	}
 	if len(s.Outcome.Commands) != 1 {
 		return
 	}
@@ -52,8 +57,12 @@ func (s *Step) Check() {
 		s.unchanged("was not executed")
 		return
 	}
-	s.checkCommand()
-	s.checkElections()
+	if c := s.command.GetStand(); c.GetOnce() {
+		s.take(c)
+	} else {
+		s.checkCommand()
+		s.checkElections()
+	}
 	s.checkReports()
 }
 

@@ -172,6 +172,7 @@ var activities = []struct {
 	{"evictions", func(s *sim.Scenario) *sim.Duration { return &s.Workload.EvictEvery }},
 	{"jobs", func(s *sim.Scenario) *sim.Duration { return &s.Workload.RunEvery }},
 	{"the greedy member", func(s *sim.Scenario) *sim.Duration { return &s.Workload.GreedEvery }},
+	{"takes", func(s *sim.Scenario) *sim.Duration { return &s.Workload.TakeEvery }},
 	{"scopes on demand", func(s *sim.Scenario) *sim.Duration { return &s.Workload.DemandEvery }},
 	{"refused commands", func(s *sim.Scenario) *sim.Duration { return &s.Workload.RefusedEvery }},
 	{"upgrades", func(s *sim.Scenario) *sim.Duration { return &s.Workload.UpgradeEvery }},
