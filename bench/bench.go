@@ -20,13 +20,15 @@ type bench struct {
 	systems  []*system
 	quick    bool
 	percent  int    // of the full repetitions
+	samples  int    // the least number of repetitions
 	crowds   []int  // the sizes of the crowd row; nil: its own
 	dir      string // for the data of servers
 	baseline string // another build of omnirelay
 	mesh     meshOptions
 	report   report
-	started  int // clusters so far
-	places   int // and hosts
+	machine  *machineLog // nil unless the row watches for pauses
+	started  int         // clusters so far
+	places   int         // and hosts
 
 	mu      sync.Mutex
 	members []member // of the row
@@ -178,7 +180,7 @@ func (b *bench) cleanUp() {
 	for _, f := range slices.Backward(b.cleanup) {
 		f()
 	}
-	b.members, b.cleanup = nil, nil
+	b.members, b.cleanup, b.machine = nil, nil, nil
 }
 
 // showLogs shows how the log of each server ends.
@@ -207,7 +209,9 @@ func (b *bench) alternate(times int, runs map[string]func()) {
 }
 
 // times returns how often to repeat something. It is never less than in a quick run.
-func (b *bench) times(full, quick int) int { return b.size(max(quick, full*b.percent/100), quick) }
+func (b *bench) times(full, quick int) int {
+	return max(b.samples, b.size(max(quick, full*b.percent/100), quick))
+}
 
 // size returns the size of a workload, which -percent does not change.
 func (b *bench) size(full, quick int) int {

@@ -85,10 +85,11 @@ func (a acts) began(scope int) {
 // standing is a member's candidacy.
 type standing struct {
 	acts     acts
-	deposed  atomic.Int64    // leaderships that ended though this member lives and wanted them
-	resign   func(scope int) // stops acting
-	again    func()          // stands again for what was resigned, where that is not implied
-	withdraw func()          // resigns all, and stands for nothing
+	deposed  atomic.Int64              // leaderships that ended though this member lives and wanted them
+	lostAt   atomic.Pointer[time.Time] // the first of them; only leaderd's members note it
+	resign   func(scope int)           // stops acting
+	again    func()                    // stands again for what was resigned, where that is not implied
+	withdraw func()                    // resigns all, and stands for nothing
 }
 
 func scopeOf(prefix string, i, n int) string {

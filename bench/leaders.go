@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -65,5 +66,20 @@ func (l *leaders) deposed() []float64 {
 			n++
 		}
 	}
+	l.explain(l.leading)
 	return []float64{float64(n) * 100 / float64(len(l.leading))}
+}
+
+// explain remarks on the state of the machine during the first lease that one of these leaders has lost.
+func (l *leaders) explain(stands []*standing) {
+	var losses []time.Time
+	for _, s := range stands {
+		if at := s.lostAt.Load(); at != nil {
+			losses = append(losses, *at)
+		}
+	}
+	if b := l.bench; len(losses) > 0 && b.machine != nil {
+		first := slices.MinFunc(losses, time.Time.Compare)
+		b.report.remark(b.report.row, fmt.Sprintf("%d leaders lost a lease of %v, during which %s", len(losses), l.ttl, b.machine.between(first.Add(-l.ttl), first)))
+	}
 }

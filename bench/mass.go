@@ -31,6 +31,7 @@ func (b *bench) massDeath(s *system, candidates int) {
 	taken := newActs(n)
 	c.inherit(members, "mass", taken)
 	time.Sleep(time.Duration(b.size(10, 4)) * time.Second) // until all servers know the candidates
+	b.watchPauses()
 	beside.refresh()
 	beside.look()
 

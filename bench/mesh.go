@@ -14,7 +14,7 @@ import (
 func mesh(b *bench) {
 	var failures []error
 	systems := b.meshSystems()
-	for _, t := range b.mesh.triggers {
+	for _, t := range slices.Repeat(b.mesh.triggers, b.times(1, 1)) {
 		for _, s := range systems {
 			if err := b.runTrigger(s, t); err != nil {
 				failures = append(failures, fmt.Errorf("%s, %s: %w", s.name, t.title, err))

@@ -202,6 +202,7 @@ func (m *oursMember) stand(prefix string, a acts) *standing {
 			case <-resigned:
 			case <-lead.Done():
 				if cause := context.Cause(lead); errors.Is(cause, client.ErrLeaseLapsed) || errors.Is(cause, client.ErrTaken) {
+					s.lostAt.CompareAndSwap(nil, new(time.Now()))
 					s.deposed.Add(1)
 				}
 			}

@@ -56,10 +56,10 @@ func tableLines(results []*result, systems []string) (lines []tableLine) {
 	return lines
 }
 
-// cell returns the median. A percentage counts leaders that were lost, so a worse sample must not stay hidden.
+// cell returns the median. A percentage and a number of leases count leaders that were lost, so a worse sample must not stay hidden.
 func (x *result) cell() string {
 	text := strings.TrimSuffix(short(x.Median), ".00")
-	if x.Unit == "%" && x.Max > x.Median {
+	if (x.Unit == "%" || x.Unit == "leases") && x.Max > x.Median {
 		text += " (worst " + strings.TrimSuffix(short(x.Max), ".00") + ")"
 	}
 	return text

@@ -56,7 +56,7 @@ func TestATableNamesASharedSubjectOnce(t *testing.T) {
 }
 
 func TestMarkersAreChecked(t *testing.T) {
-	if _, err := new(report).fillFile("../docs/reference/performance.md"); err != nil {
+	if _, err := new(report).fillFile("RESULTS.md"); err != nil {
 		t.Error(err)
 	}
 	for page, want := range map[string]string{

@@ -40,6 +40,9 @@ func (b *bench) flags() (flags string) {
 	} else if b.percent != 100 {
 		flags = fmt.Sprint("-percent ", b.percent)
 	}
+	if b.samples > 0 {
+		flags += fmt.Sprint(" -samples ", b.samples)
+	}
 	if b.crowds != nil {
 		flags += " -crowd " + strings.ReplaceAll(strings.Trim(fmt.Sprint(b.crowds), "[]"), " ", ",")
 	}

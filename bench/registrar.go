@@ -80,6 +80,7 @@ func (o *outage) prepare(b *bench, round int) {
 func (o *outage) strike(b *bench) {
 	for _, x := range o.bystanders {
 		x.look()
+		x.explain(x.stands)
 		f := figure{What: fmt.Sprintf("no fault, healthy leaders with TTL %v deposed", x.ttl), Unit: "%"}
 		b.report.add(o.system.name, f, 100-100*float64(len(x.leading))/float64(len(x.stands)))
 	}

@@ -101,6 +101,8 @@ func (r *report) add(system string, f figure, samples ...float64) {
 }
 
 func (r *report) remark(row, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.Remarks = append(r.Remarks, row+": "+text)
 	fmt.Fprintln(os.Stderr, "bench:", row+":", text)
 }
