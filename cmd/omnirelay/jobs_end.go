@@ -41,7 +41,11 @@ func (a *asker) endRun(ctx context.Context) error {
 	what := fmt.Sprintf("the run of %s by %s", a.scope, run.Holder)
 	effects := "The runs of its session end together: " + strings.Join(run.Stopped, ", ") + ". " + a.signsOfLife(ctx, run) + ". " + endRisk
 	if a.fence != run.Fence {
-		return fmt.Errorf("nothing was ended: %s has fence %d. %s. If you know that it is dead, repeat the command with --fence %[2]d", what, run.Fence, effects)
+		fence := fmt.Sprint(run.Fence)
+		if a.fence != 0 {
+			fence += fmt.Sprint(", not ", a.fence)
+		}
+		return fmt.Errorf("nothing was ended: %s has fence %s. %s. To end it anyway, repeat the command with --fence %d", what, fence, effects, run.Fence)
 	}
 	revision, err := a.direct.End(ctx, run, a.requestID, a.why)
 	return a.resultOr(err, &controlpb.CloseSessionResponse{Revision: revision}, "ended %s. %s", what, effects)

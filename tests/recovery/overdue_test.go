@@ -84,7 +84,7 @@ func TestAnOperatorEndsARun(t *testing.T) {
 	fence := <-fences
 	d.says(1, "can overlap", "jobs end --scope job")
 	d.says(1, `job (key "key")`, fmt.Sprint("jobs end --scope job --fence ", fence+1))
-	d.says(1, "nothing was ended", fmt.Sprint("jobs end --scope job --fence ", fence-1))
+	d.says(1, fmt.Sprint(", not ", fence-1), fmt.Sprint("jobs end --scope job --fence ", fence-1))
 	d.says(0, "running", "jobs list")
 	d.says(0, "can overlap", fmt.Sprint("jobs end --scope job --why terminated --fence ", fence))
 	d.says(0, "interrupted", "jobs list")
