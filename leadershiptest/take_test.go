@@ -120,3 +120,32 @@ func TestAHigherPriorityGetsALockThatWasTaken(t *testing.T) {
 		}
 	})
 }
+
+func TestAJobThatIsCancelledAtAnyStageCountsOnlyItsCalls(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		cluster := Start(t, Options{})
+		warm, retrier := cluster.Member(client.Options{MemberID: "warm"}), cluster.Member(client.Options{MemberID: "retrier"})
+		must(warm.Once(t.Context(), client.Scope{ID: "formed"}, "k", noWork))
+		check := func(c *client.Client, limit int, after time.Duration) {
+			job := client.Job{Scope: client.Scope{ID: "job"}, Key: fmt.Sprint(c.MemberID(), " ", limit, " ", after), Attempts: limit}
+			ctx, cancel := context.WithTimeout(t.Context(), after)
+			defer cancel()
+			_, _ = c.RunJob(ctx, job, noWork)
+			if c != warm {
+				_ = c.Close()
+			}
+			must(retrier.RunJob(t.Context(), job, func(ctx context.Context, _ client.Token) error {
+				if run, _ := client.JobRunOf(ctx); run.Attempt != 1 {
+					t.Errorf("the first call for %q is attempt %d", job.Key, run.Attempt)
+				}
+				return nil
+			}))
+		}
+		for after := time.Millisecond / 2; after < 50*time.Millisecond; after += time.Millisecond {
+			for _, limit := range []int{0, 2} {
+				check(warm, limit, after)
+				check(cluster.Member(client.Options{MemberID: "cold"}), limit, after)
+			}
+		}
+	})
+}

@@ -318,10 +318,10 @@ func (c *Client) jobFinished(change lease.MemberChange) {
 	}
 }
 
-// awaitRecord waits for the registry's answer to the result of f. After a failure, or once the caller wants to
+// awaitRecord waits for the registry's answer to the result of f. After an ordinary failure, or once the caller wants to
 // stop, it waits only as long as Close does.
 func (j *jobCall) awaitRecord(ctx context.Context) error {
-	if j.result == nil {
+	if j.result == nil || core.IsJobLease(j.ttl) && errors.As(j.result, new(jobcall.LastFailure)) {
 		select {
 		case objection := <-j.answer:
 			return notRecorded(objection)

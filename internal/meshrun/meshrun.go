@@ -97,6 +97,8 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	}
 	if r.limit() > 0 {
 		ctx = jobcall.WithTimeout(ctx, r.limit())
+	} else {
+		ctx = jobcall.BeforeExit(ctx)
 	}
 	code, err := job.Run(context.WithoutCancel(ctx))
 	if err == nil && code != 0 && (r.Quiet || r.isJob()) {

@@ -194,11 +194,7 @@ func (r *trial) outage(kind judge.Kind, set func(on bool)) {
 	r.traffic(crew, 10)
 	var failing []*record
 	for _, a := range slices.Concat(crew, loners) {
-		job := order{Scope: a.name + "/failing", Key: "k", Work: 1.5, Fail: true}
-		if a.language == meshRun { // it exits in the outage, so nobody could release a long lease
-			job.Timeout = patient
-		}
-		failing = append(failing, a.do(job))
+		failing = append(failing, a.do(order{Scope: a.name + "/failing", Key: "k", Work: 1.5, Fail: true}))
 	}
 	r.await("began", failing...)
 	r.traffic(crew, 3)

@@ -1,6 +1,7 @@
 package direct_test
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"strings"
@@ -10,10 +11,20 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
+	"github.com/omnirelay/leadership/internal/base/runenv"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/memstore"
 	"github.com/omnirelay/leadership/internal/meshrun"
 )
+
+func (f *fleet) openFor(run *meshrun.Run) *client.Client {
+	o := run.Member(client.Options{MemberID: "app", Clock: virtualClock{}, Logger: slog.New(slog.DiscardHandler), Witness: client.NoWitness})
+	c, err := run.OpenStore(f.Context(), direct.Options{Store: "memory", Open: f.Link(time.Millisecond).Open, Member: o}, direct.Start)
+	if err != nil {
+		f.Fatal(err)
+	}
+	return c
+}
 
 // giveUp is a start of omnirelay run that ends after 3 s without running its command. opened is called once the store is open.
 func (f *fleet) giveUp(ttl time.Duration, bySignal bool, opened func()) (err error) {
@@ -24,11 +35,7 @@ func (f *fleet) giveUp(ttl time.Duration, bySignal bool, opened func()) (err err
 		run.Timeout = 0
 		time.AfterFunc(after, func() { signals <- syscall.SIGTERM })
 	}
-	o := run.Member(client.Options{MemberID: "app", Clock: virtualClock{}, Logger: slog.New(slog.DiscardHandler), Witness: client.NoWitness})
-	c, err := run.OpenStore(f.Context(), direct.Options{Store: "memory", Open: f.Link(time.Millisecond).Open, Member: o}, direct.Start)
-	if err != nil {
-		f.Fatal(err)
-	}
+	c := f.openFor(run)
 	opened()
 	err = run.Supervise(f.Context(), c, supervisor.Command{}, signals, nil)
 	if run.Close(c); time.Since(began) > after+time.Second/2 {
@@ -59,4 +66,37 @@ func TestARunThatCannotWaitForARestartNamesItsSettings(t *testing.T) {
 			f.Errorf("got %v", err)
 		}
 	})
+}
+
+// script is a machine whose command calls it, and exits with its result.
+type script func() int
+
+func (script) Boottime() int64                               { return int64(virtualClock{}.Now()) }
+func (s script) Start([]string, int64, int64) runenv.Command { return s }
+func (script) Extend(int64, int64)                           {}
+func (script) Stop()                                         {}
+func (script) Kill()                                         {}
+func (s script) Wait(func()) (int, bool)                     { return s(), true }
+
+func TestARunThatFailsInAnOutageDoesNotBlockItsRetry(t *testing.T) {
+	const outage = 25 * time.Second
+	for _, signalled := range []bool{false, true} {
+		withFleet(t, func(f *fleet) {
+			run := &meshrun.Run{Job: client.Job{Scope: onlyOnce.Scope, Key: "k"}, Note: func(string) {}}
+			c, signals, began := f.openFor(run), make(chan os.Signal, 1), time.Now()
+			time.AfterFunc(outage, func() { f.Set(memstore.Up) })
+			if signalled {
+				time.AfterFunc(time.Second, func() { signals <- syscall.SIGTERM })
+			}
+			err := run.Supervise(runenv.With(f.Context(), script(func() int { f.Set(memstore.Silent); return 7 })), c, supervisor.Command{}, signals, nil)
+			if exit, ok := errors.AsType[*meshrun.Exit](err); !ok || exit.Code != 7 || signalled && time.Since(began) > 1500*time.Millisecond {
+				f.Errorf("got %v after %v", err, time.Since(began))
+			}
+			run.Close(c)
+			<-time.After(outage - time.Since(began))
+			if ran, err := f.near(client.Options{}).RunJob(f.limited(time.Second), run.Job, nothing); !ran && !signalled {
+				f.Errorf("the retry did not run: %v", err)
+			}
+		})
+	}
 }

@@ -54,3 +54,18 @@ type Unstarted struct{ Why error }
 
 // Error returns the text of the reason.
 func (e Unstarted) Error() string { return e.Why.Error() }
+
+type exitKey struct{}
+
+// BeforeExit tells the supervisor that the process exits after the call, and has no time limit.
+func BeforeExit(ctx context.Context) context.Context { return context.WithValue(ctx, exitKey{}, true) }
+
+// IsBeforeExit reports whether ctx comes from [BeforeExit].
+func IsBeforeExit(ctx context.Context) bool { return ctx.Value(exitKey{}) != nil }
+
+// LastFailure is the result of a job's function whose process is about to exit. Nobody could release a long lease after that, so
+// the call waits for the record, as it does after a success.
+type LastFailure struct{ Why error }
+
+// Error returns the text of the reason.
+func (e LastFailure) Error() string { return e.Why.Error() }
