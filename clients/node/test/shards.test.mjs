@@ -1,0 +1,41 @@
+// The manual's recipe for shards, as it is printed.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { api } from './cluster.mjs'
+import { printed, script, start, until } from './support.mjs'
+
+const page = 'docs/build/shards.md', source = printed(page, 'function scopeOf')
+const read = path => readFileSync(join(process.env.CHECKOUT, path), 'utf8')
+const resolved = source.replace('@omnirelay/leadership', import.meta.resolve('@omnirelay/leadership'))
+const { owner, scopeOf } = await import(`data:text/javascript,${encodeURIComponent(resolved)}`)
+
+export default function () {
+  it('gives keys the same shards as Go', () => {
+    for (const { key, count, scope } of JSON.parse(read('adapters/shards/testdata/keys.json'))) assert.equal(scopeOf(key, count), scope)
+  })
+
+  it('lets workers share the shards and take over', async t => {
+    const declare = start('sh', ['-c', read(page).match(/^omnirelay .*\$\(seq .*/m)[0]])
+    assert.equal(await declare.exited, 0, declare.said)
+    const keys = new Map(Array.from({ length: 1000 }, (_, n) => [scopeOf(String(n)), String(n)]))
+    assert.equal(keys.size, 64)
+    async function ownersAre(...addresses) {
+      const found = new Set()
+      for (const key of keys.values()) found.add(await owner(key))
+      return found.size === addresses.length && addresses.every(address => found.has(address))
+    }
+
+    assert.ok(await ownersAre(undefined))
+    const workers = [8001, 8002].map(port => script(`${source}await serve('127.0.0.1:${port}')`))
+    t.after(() => {
+      for (const worker of workers) worker.kill()
+      return api('scopes/retire', { scopes: [...keys.keys()] })
+    })
+    await until('two owners', () => ownersAre('127.0.0.1:8001', '127.0.0.1:8002'))
+    workers[0].kill('SIGKILL')
+    await until('the failover', () => ownersAre('127.0.0.1:8002'))
+    for (const scope of keys.keys()) await workers[1].line(`owning ${scope}`)
+  })
+}
