@@ -59,6 +59,7 @@ export function drawShards(scopes) {
 const deltas = { ELECTED: 1, LOST: -1, EXPIRED: -1, STEPPED_DOWN: -1 }
 const changes = new Map() // of leadership, by cursor, because an event may also arrive as an audit record
 let completeSince = Infinity // no change after this time is missing
+let withoutMoves = 'Loading the audit trail…' // only the trail can show that no leadership has ended
 
 // remember adds an event or an audit record to the timeline.
 export function remember(e) {
@@ -77,12 +78,16 @@ export async function loadTimeline(call) {
   const start = serverNow() - timelineMs, query = new URLSearchParams({ limit: 1000, since: new Date(start).toISOString() })
   let records = [], more = true
   for (let calls = 0; more && calls < 5; calls++) {
-    const answer = await call('control/audit?' + query)
+    const answer = await call('control/audit?' + query).catch(error => {
+      withoutMoves = 'The audit trail could not be read.'
+      throw error
+    })
     records = answer.records.concat(records)
     query.set('before', more = answer.nextBefore)
   }
   completeSince = more && records.length ? +new Date(records[0].occurredAt) : start
   records.forEach(remember)
+  withoutMoves = 'No leadership has ended.'
 }
 
 function svg(name, attributes, title) {
@@ -160,5 +165,5 @@ export function drawTimeline(scopes) {
   $('peak').textContent = `scopes by leader, up to ${peak}`
   redraw($('chart-legend'), bands.slice(0, most.bands).map(b => [b.name, b.name]), legend)
   const listed = [...failures, ...ended.filter(m => !m.failed)].slice(0, most.moves).sort((a, b) => b.at - a.at)
-  redraw($('moves'), listed, all => all.length ? all.map(m => element('li', { className: m.failed ? 'bad' : '' }, m.text)) : [element('li', {}, 'No leadership has ended.')])
+  redraw($('moves'), listed.length ? listed : [{ text: withoutMoves }], all => all.map(m => element('li', { className: m.failed ? 'bad' : '' }, m.text)))
 }

@@ -222,6 +222,8 @@ function arrange() {
     if (!text || id.toLowerCase().includes(text) || whose(s.leader).toLowerCase().includes(text)) shown.push(id)
   }
   shown.sort()
+  const pinned = shown.indexOf('global-control')
+  if (pinned > 0) shown.unshift(...shown.splice(pinned, 1))
   $('fence').style.setProperty('--digits', digits)
   $('all').textContent = scopes.size
   $('vacant').textContent = count.vacant
