@@ -19,4 +19,20 @@
 // A process can be paused at any moment, so a resource must also check the leader's fencing token
 // ("fence"). [StampCalls] and [StampRequests] send it, and package [fence] checks it.
 // [Client.Events] watches who leads.
+//
+// # Locks and jobs
+//
+// [Client.Lock] calls a function once, under one leadership. A job also records its success, so that other
+// processes skip the work: [Client.Once] runs once for a key, [Client.OncePer] runs once in each period, and
+// [Client.RunJob] has all options.
+//
+// # Shards
+//
+// Package [github.com/omnirelay/leadership/adapters/shards] spreads the keys of a service over its processes.
+// A coordinator places scopes with [Client.Assign].
+//
+// # Direct mode
+//
+// [New] connects to a cluster of nodes. To elect leaders through a database instead, get the Client from
+// [github.com/omnirelay/leadership/adapters/direct/pgdirect.Open], or from Open of etcddirect or redisdirect.
 package client

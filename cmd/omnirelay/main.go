@@ -77,10 +77,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "omnirelay",
-		Short: "Run commands on one host at a time, and operate leader elections",
-		Long: `omnirelay run runs a command on one host at a time, or once per period among all hosts.
-omnirelay jobs shows what ran, where, and with what result.
+		Short: "Operate leader elections, and run commands on one host at a time",
+		Long: `omnirelay mesh shows and moves the leaders of a mesh, such as those of global-control and of shards.
 omnirelay status shows what is wrong and what to do. Start there during an outage.
+omnirelay run runs a command on one host at a time, or once per period among all hosts.
+omnirelay jobs shows what ran, where, and with what result.
 
 A scope is anything that needs one leader, and a member is a program that can be elected. Elections are recorded
 in your database (direct mode: pass its URL with --store or ` + storeVariable + `), or by a cluster of leaderd nodes.
@@ -90,11 +91,13 @@ The cluster file lists the nodes and your certificates. It is taken from --clust
 from ` + client.SystemCluster + `. Each command presents the least privileged certificate that is sufficient.
 
 Exit codes: 0 done, 1 refused or failed, 2 timed out. omnirelay run has its own exit codes.`,
-		Example: `  export ` + storeVariable + `=postgres://app@db/app
-  omnirelay run --scope backup/nightly --once-per 24h -- ./backup   # once a day, on one host
+		Example: `  omnirelay mesh leaders status                                     # who leads each scope
+  omnirelay mesh leaders explain --scope global-control             # why that process leads
   omnirelay run --scope billing/worker -- ./worker                  # other hosts stand by
-  omnirelay jobs list                                               # the last run of each job
-  omnirelay mesh leaders explain --scope billing/worker             # who leads, and why`,
+
+  export ` + storeVariable + `=postgres://app@db/app                      # direct mode needs no cluster
+  omnirelay run --scope backup/nightly --once-per 24h -- ./backup   # once a day, on one host
+  omnirelay jobs list                                               # the last run of each job`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
