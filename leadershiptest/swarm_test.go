@@ -25,27 +25,56 @@ const (
 )
 
 // worlds are the kinds of world in the swarm, each with its number of seeds with and without -short.
+// Each has a requirement besides the common rules.
 var worlds = []struct {
 	name         string
 	short, seeds uint64
 	draw         func(*rand.Rand) mix
 	play         func(*world, *rand.Rand)
 }{
+	// Services, jobs and shards run under overlapping faults, deployments and commands. Required: everything works again two
+	// TTLs and six seconds after a fault.
 	{"mixed", 10, 20, drawMix, (*world).playMixed},
+	// The same, but only with shards, and always with slow calls, broken connections and paused owners.
 	{"routing", 5, 10, drawRouting, (*world).playMixed},
+	// Two processes make bursts of locks and jobs, and cancel them at any moment. Required: a cancelled call returns within 0.5
+	// s and holds nothing. Attempts equal calls.
 	{"calls", 6, 16, drawCalls, (*world).playMixed},
+	// Each start of a job has a new machine. Containers die while they run or wait, and the clocks of the store and the hosts
+	// step. Required: a start runs within 10 s once the dead run's lease is over.
 	{"containers", 6, 12, drawContainers, (*world).playContainers},
+	// 3, 10 and 30 copies start the same jobs together. Required: transactions are linear in copies.
 	{"rush", 2, 4, drawRush, (*world).playRush},
+	// Workers with 48 shards go through a cold start, deployments, outages, restarts and crash loops. Required: no worker is
+	// flooded, and most shards return to their owners.
 	{"fleet", 2, 8, drawFleet, (*world).playFleet},
+	// Pods with two sets of shards get a release that hangs, fails or dies, and are rolled back. An operator acts beside a
+	// coordinator. Required: only the calls for a bad pod's first step fail, it is tried ever more rarely, and both sets end up
+	// spread.
 	{"release", 3, 12, drawRelease, (*world).playRelease},
+	// Up to 24 workers route calls, beside unrelated leaders and standbys. In a random order, a third of the workers die, all
+	// nodes are unreachable for 3 s, a node is lost, all workers start cold, and readers are greedy or stuck. Required: each
+	// trigger causes bounded work, and only the unreachable cluster may cost a healthy lease.
 	{"mesh", 2, 3, drawMesh, (*world).playMesh},
+	// Operators transfer, drain, evict and retire, while functions fail or hang. A Kubernetes elector competes. Required:
+	// deadlines hold to half a second, and leaders agree with the registrar's copy.
 	{"operators", 4, 20, drawOperators, (*world).playOperators},
+	// One machine after another fails, with TTLs of up to three minutes. Required: a leader outlasts the faults of other
+	// machines.
 	{"bystanders", 4, 10, drawBystanders, (*world).playBystanders},
+	// During other faults, CAs and signing keys are replaced, a grant is removed, and the token issuer stops. Required: that
+	// costs no lease, and revoked credentials stop working on open connections.
 	{"trust", 3, 10, drawTrust, (*world).playTrust},
 }
 
 // TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
 // Each seed draws its own mix of features.
+//
+// Functions, callbacks and handlers take time, and write numbered effects to a ledger. They check their lease only where the
+// manual tells users to. The ledger judges each effect when it is sent, as an unguarded resource would, and again behind a
+// guard. That guard crashes every few seconds, and then receives former leaders' writes first. Answers to calls, events and
+// routing tables must agree with what the leaders did. After the faults in mixed, routing, fleet and mesh, every router's
+// table must equal the registry.
 func TestSwarm(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there

@@ -1,5 +1,21 @@
 // Package stores runs the calls of package core/store on a real server, concurrently and with timeouts. Each subpackage
-// is the driver for one kind of server. To write another driver, implement [Cells] and pass it to [Open].
+// is the driver for one kind of server.
+//
+// # Writing a driver
+//
+// A driver must meet the store contract in docs/internals/safety.md.
+//
+//  1. Implement [Cells]. If your server can only replace one value conditionally, keep an index of the cells in that
+//     value, as the S3 driver does. A server that has no conditional write, or loses data without changing its identity, is
+//     unsuitable.
+//  2. Return store.Unfitf for a server that must not be used. The node then exits, so say how to fix it. Return
+//     [Deniedf] for a condition that can pass, such as a refused password.
+//  3. To support rotation, call stores.Credentials.Current for each new connection. For direct mode, compare
+//     Change.Replaces. You may implement Watch, which only makes copies read sooner. Report Sight.Clock or honour
+//     Change.Countdowns, or no job is ever overdue.
+//  4. Run logtest.Store and logtest.Replicas against real servers, as adapters/stores/redis/conformance_test.go does.
+//  5. Return stores.Open(ctx, cells, clusterID) from the function that you pass to node.WithStore. To add the driver to
+//     leaderd, extend adapters/config and adapters/node/allstores.
 package stores
 
 import (

@@ -1,6 +1,20 @@
 //go:build setup
 
 // Package model_test checks the Promela models of the lease protocol with spin.
+//
+//   - lease.pml models one session through any number of takeovers, on Raft and on a store. The lease must have ended when
+//     another member is elected. No acknowledged keepalive may have arrived after the moment from which the registrar counts
+//     the silence.
+//   - direct.pml models a suspended session through any number of failovers that lose elections and resignations, without
+//     clock drift. Leases must not overlap, and no lease may be renewed for a scope that has had a later leader.
+//   - append.pml models appends without a read, while answers and writes get lost. The chain must stay unbroken, a copy must
+//     apply only entries that were in the store, and a decision about a lease must directly follow the entry with which it
+//     was read.
+//   - overdue.pml models a job's stamps through restarts and failovers, with clocks that may show anything. A valid lease
+//     must survive one wrong clock, and a holder that reaches the store must survive any.
+//
+// The test also leaves out each rule in turn, and fails unless an invariant then breaks. The top of lease.pml shows how to
+// read a counterexample.
 package model_test
 
 import (

@@ -1,5 +1,25 @@
 // Package copies simulates direct mode, in which the copies of an application share only a store. Each copy runs the
-// real replica, member and store client. mix.go has the faults, and docs/internals/simulator.md the gaps.
+// real replica, member and store client. mix.go has the faults.
+//
+// A swarm of 300 seeds must reach every probe in probes.go, and the injected bugs are sim/plants/direct-.plant. A broken
+// assumption of docs/internals/safety.md suspends only the promises that depend on it. A dead session must end, and every
+// shard must have a leader, within 1.03 TTL and 1.75 s of the last fault or jump, or 4 s more if a cold start can delay it.
+// The simulation omits:
+//
+//   - Members that drain their scopes before they stop.
+//   - Lagging standbys, and calls that span a loss under one identity.
+//   - Stores that always take over 8 ms, or slow down under load.
+//   - Shared member ids, the session limit, audit trimming, and restores into a cluster.
+//   - Scenario files, simrun minimize and the lanes of the timeline.
+//
+// Each seed in direct mode has an episode (overdue.go) in which newcomers stay for less than one holder's lease. The holder
+// is a job, a job without heartbeats or a service, and dies, is cut off or stays. The store restarts or fails over, and its
+// clock and the hosts' clocks step by hours. The episode checks the rules for overdue jobs, with jumps only for a TTL of 30
+// s.
+//
+// Half of the seeds then take jobs and locks through the real run queue (takes.go), while callers lose answers, retry and
+// leave. That episode checks TakenFence, ReleasedRun, ArrivalOrder and CountedAttempts. It has no shards, second primary or
+// rollback, and skips ArrivalOrder with operators, wrong clocks or truncated reads.
 package copies
 
 import (
