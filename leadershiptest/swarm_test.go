@@ -75,6 +75,14 @@ var worlds = []struct {
 // guard. That guard crashes every few seconds, and then receives former leaders' writes first. Answers to calls, events and
 // routing tables must agree with what the leaders did. After the faults in mixed, routing, fleet and mesh, every router's
 // table must equal the registry.
+//
+// # Reading a failure
+//
+// A failure prints the rule and the scope's history, in which ! marks faults and commands. -v prints the whole history. Go
+// does not schedule goroutines repeatably, so repeat the seed with -count=10. Then write a fixed test for the cause.
+//
+// Each line of a history starts with the virtual time in seconds. A process's name gains an r with each restart and a d with
+// each deployment.
 func TestSwarm(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there

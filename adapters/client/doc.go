@@ -35,4 +35,13 @@
 //
 // [New] connects to a cluster of nodes. To elect leaders through a database instead, get the Client from
 // [github.com/omnirelay/leadership/adapters/direct/pgdirect.Open], or from Open of etcddirect or redisdirect.
+//
+// # Slow nodes
+//
+// A client gives a slow node less work:
+//
+//   - A timeout does not discard a connection that still delivers. Nodes name their own addresses in the response header
+//     leadership-node-addresses; the SDK takes any other address for a load balancer's, and reconnects to it sooner.
+//   - Over HTTP/3, a silent node is left after 1.5 s, or after 4 s if its own address still accepts a TCP connection.
+//   - If a session ends before its first renewal, the next one campaigns for shards only after it has been renewed.
 package client
