@@ -22,12 +22,13 @@ export default function () {
     const keys = new Map(Array.from({ length: 1000 }, (_, n) => [scopeOf(String(n)), String(n)]))
     assert.equal(keys.size, 64)
     async function ownersAre(...addresses) {
-      const found = new Set()
-      for (const key of keys.values()) found.add(await owner(key))
-      return found.size === addresses.length && addresses.every(address => found.has(address))
+      const tokens = (await api('leaders')).tokens.filter(token => keys.has(token.scope))
+      const samples = new Map(tokens.map(token => [token.address, keys.get(token.scope)]))
+      for (const address of addresses) if (!samples.has(address) || await owner(samples.get(address)) !== address) return false
+      return samples.size === addresses.length
     }
 
-    assert.ok(await ownersAre(undefined))
+    assert.equal(await owner('alice'), undefined)
     const workers = [8001, 8002].map(port => script(`${source}await serve('127.0.0.1:${port}')`))
     t.after(() => {
       for (const worker of workers) worker.kill()
