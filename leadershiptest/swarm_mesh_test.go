@@ -2,6 +2,7 @@ package leadershiptest
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +65,7 @@ func (m *mesh) measure(trigger feature, cause func(*episode)) {
 		terms := m.terms()
 		w.compareTables()
 		e.elections = m.terms() - before
-		moving = e.elections != terms-before && w.now() < e.from+time.Minute
+		moving = (e.elections != terms-before || m.isUneven()) && w.now() < e.from+time.Minute
 	}
 	e.to = w.now()
 	clients := w.live(func(p *proc) bool { return p.member != readerID })
@@ -74,6 +75,15 @@ func (m *mesh) measure(trigger feature, cause func(*episode)) {
 			w.judgeCost(e, p, p.costs.take())
 		}
 	})
+}
+
+// isUneven reports whether moves are still to come. After an early death, new workers wait 10 s for their full shares.
+func (m *mesh) isUneven() bool {
+	owners, counts := m.w.placement(), []int{}
+	for _, p := range m.workers {
+		counts = append(counts, owners.count(p))
+	}
+	return slices.Max(counts)-slices.Min(counts) > 1
 }
 
 // terms counts the elections of shards so far, including those that no worker has heard of. It omits vacant shards.
