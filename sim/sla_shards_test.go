@@ -28,11 +28,11 @@ func TestTheWaitOfShardsIsAsExplained(t *testing.T) {
 		d.Log, d.Members, d.Scopes, d.LeaseDuration, d.ClockDrift = log, 1, 60, c.LeaseDuration, c.ClockDrift
 		r, longest := newSLARun(&d, 1, nil), map[string]time.Duration{}
 		r.cold = true
-		for _, percent := range []time.Duration{0, 30, 60, 75, 120, 300} {
+		for _, percent := range []int{0, 30, 60, 75, 120, 300} {
 			if !r.settle() {
 				t.Fatalf("%s: the worker does not lead: %v", log, r.w.checks.violations)
 			}
-			down := d.LeaseDuration * percent / 100
+			down := d.LeaseDuration * time.Duration(percent) / 100
 			gap, ended := r.inject(&slaCause{inject: func(r *slaRun) func() { return r.replaceAll(down) }})
 			if !ended {
 				t.Fatalf("%s: shards stay vacant: %v", log, r.w.checks.violations)

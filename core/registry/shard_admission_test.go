@@ -123,12 +123,12 @@ func TestEquallySlowWorkersKeepTheirShards(t *testing.T) {
 func TestAFailingWorkerIsTriedEverMoreRarely(t *testing.T) {
 	s := serving(t)
 	c := s.worker("c", "reports=1")
-	for _, pause := range []time.Duration{4, 8, 16, 32, 64, 128, 256, 256} {
+	for _, pause := range []int{4, 8, 16, 32, 64, 128, 256, 256} {
 		if s.serve(1, 2, 3); s.answer("resign", c) != firstMoves {
 			t.Fatalf("it was not tried with its first step before the pause of %d s", pause)
 		}
 		s.answer("opened", 2, 3)
-		s.pass((pause - 2) * time.Second)
+		s.pass(time.Duration(pause-2) * time.Second)
 		s.serve(1, 2, 3)
 		s.wantShares("a:12 b:12")
 	}
