@@ -16,6 +16,7 @@ func mixShards(m *mix) {
 		m.Capacity = 1 + m.rng.IntN(m.Scopes/3)
 		m.CapacityForAll = m.chance(50)
 	}
+	m.some(20, fault("members-restart-in-turn", sec, 0, 0))
 }
 
 func shardedService() Scenario {

@@ -154,7 +154,11 @@ func (s *Step) checkFormation() {
 		return
 	}
 	c := s.Outcome.Commands[0]
-	enough := a.WaitNs == 0 && a.standing() >= max(int(a.FormationMembers), 1)
+	var takers []uint64
+	if take := c.GetStand(); take.GetOnce() { // its candidacy ends within the entry
+		takers = append(takers, take.Session)
+	}
+	enough := a.WaitNs == 0 && a.standing(takers...) >= max(int(a.FormationMembers), 1)
 	switch {
 	case b.Forming && !a.Forming:
 		s.sound(c.GetEndFormation() != nil || enough && b.WaitNs == 0, "", "the formation has ended too early")

@@ -56,11 +56,11 @@ func (s *State) unwanted(sc *logpb.Scope) bool {
 	return sc.GetOnDemand() && sc.Assigned == nil && !s.parked(sc) && sc.Leader == 0 && !s.named(sc.Spec.Id)
 }
 
-// standing counts the members that campaign for something.
-func (s *State) standing() int {
+// standing counts the members that campaign for something, or own one of the given sessions.
+func (s *State) standing(takers ...uint64) int {
 	members := map[string]bool{}
 	for _, x := range s.Sessions {
-		if len(x.Stands) > 0 {
+		if len(x.Stands) > 0 || slices.Contains(takers, x.Id) {
 			members[x.MemberId] = true
 		}
 	}
