@@ -76,13 +76,17 @@ func (t *takes) checkEntry(e *entry, out *registry.Outcome) {
 			won[r.Scope] = cmp.Or(won[r.Scope], r)
 		}
 	}
-	taken := 0
+	taken, opened := 0, map[*takeCall]uint64{}
 	for i, c := range out.Commands {
 		k := t.checks.requests[c.CorrelationId]
 		switch stand, begin := c.GetStand(), c.GetBeginRun(); {
 		case strings.HasPrefix(c.RequestId, "release/") && e.jump.parent == nil:
 			w.probe(probeUnclaimed)
 		case k == nil:
+		case c.GetOpenSession() != nil:
+			opened[k] = out.Results[i].Session
+		case stand != nil && opened[k] != 0 && opened[k] != stand.Session:
+			w.failf(check.TakenFenceProperty, k.scope, "call %s predicted session %d, and opened session %d", k.id, stand.Session, opened[k])
 		case stand != nil && (won[k.scope].GetSession() != stand.Session || won[k.scope].MemberId != k.c.Name):
 			w.failf(check.TakenFenceProperty, k.scope, "call %s planned to take %s with session %d, but the election is {%v}", k.id, k.scope, stand.Session, won[k.scope])
 		case stand != nil:
