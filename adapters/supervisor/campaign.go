@@ -80,6 +80,7 @@ func (c *campaign) finish(result error, signals <-chan os.Signal) error {
 		case s := <-signals:
 			if ends(s) {
 				c.withdraw(&Interrupted{s})
+				jobcall.Hurry(c.ctx)
 			}
 		case <-c.done:
 			if !c.recorded {

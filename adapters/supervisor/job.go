@@ -163,6 +163,9 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if _, leads := j.left(e.token); leads && failure != nil && l.interrupted == nil && jobcall.IsBeforeExit(ctx) {
 		failure = jobcall.LastFailure{Why: failure}
 	}
+	if l.interrupted != nil && jobcall.Hurry(ctx) {
+		c.withdraw(nil)
+	}
 	if unrecorded := c.finish(failure, j.Signals); failure == nil {
 		return 0, unrecorded
 	}

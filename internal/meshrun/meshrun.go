@@ -12,17 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 const (
@@ -45,9 +40,10 @@ type Run struct {
 	// Hint returns the command line of another omnirelay command on the same registry.
 	Hint func(words ...string) string
 
-	began  time.Time     // when it began to open a store
-	waited time.Duration // the part of the timeout that opening a store has taken
-	gaveUp error         // the timeout or the signal that ended the wait
+	began   time.Time        // when it began to open a store
+	waited  time.Duration    // the part of the timeout that opening a store has taken
+	gaveUp  error            // the timeout or the signal that ended the wait
+	signals <-chan os.Signal // that may cut Close short
 }
 
 func (r *Run) ttl() time.Duration {
@@ -100,6 +96,9 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	} else {
 		ctx = jobcall.BeforeExit(ctx)
 	}
+	if r.hasShortLease() {
+		r.signals, ctx = signals, jobcall.OnHurry(ctx, func() { r.gaveUp = context.Canceled })
+	}
 	code, err := job.Run(context.WithoutCancel(ctx))
 	if err == nil && code != 0 && (r.Quiet || r.isJob()) {
 		r.Note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
@@ -111,28 +110,6 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 		r.gaveUp = err
 	}
 	return r.result(code, withoutMethodName(err))
-}
-
-// Close closes the client before the process exits. After a timeout or a signal during the wait, it does not wait for a registry
-// that has stopped answering. It then returns false, and the witness or the lease must end the session.
-func (r *Run) Close(c *client.Client) (waited bool) {
-	if r.gaveUp == nil || r.answers(c) {
-		_ = c.Close() // its session would expire all the same
-		return true
-	}
-	go func() { _ = c.Close() }()
-	return false
-}
-
-func (r *Run) answers(c *client.Client) bool {
-	const within = 200 * time.Millisecond
-	if late, ok := errors.AsType[*supervisor.NotElected](r.gaveUp); ok && late.Why.Obstacle == client.Unreachable {
-		return false
-	}
-	ctx, cancel := backoff.WithWakingTimeout(context.Background(), within)
-	defer cancel()
-	_, err := controlpb.NewLeadershipRegistryServiceClient(c).ListLeaders(ctx, &controlpb.ListLeadersRequest{Scope: r.Job.Scope.ID, Linearizable: true})
-	return err == nil || status.Code(err) == codes.NotFound
 }
 
 // noteRefusal prints the client's last error if no node serves it, such as the refusal of a revoked credential.

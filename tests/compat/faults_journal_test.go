@@ -120,7 +120,8 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
 	}
 	deadline := called.Add(seconds(r.Timeout))
-	met := command && c.Began < clock.At(deadline) // --timeout limits only the wait
+	// --timeout limits only the wait. The start of the command may be as late as a return.
+	met := command && c.Began < clock.At(deadline)+time.Second/2
 	if r.Timeout > 0 && deadline.Before(time.Now()) && !met {
 		c.Due = min(c.Due, clock.At(deadline))
 	}

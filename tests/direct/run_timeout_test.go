@@ -100,3 +100,28 @@ func TestARunThatFailsInAnOutageDoesNotBlockItsRetry(t *testing.T) {
 		})
 	}
 }
+
+func TestASignalEndsARunInTimeWhileTheStoreHangs(t *testing.T) {
+	const works = 200 * time.Millisecond
+	for _, key := range []string{"", "k"} {
+		for _, after := range []time.Duration{works / 2, time.Second, 6 * time.Second} {
+			withFleet(t, func(f *fleet) {
+				run := &meshrun.Run{Job: client.Job{Scope: onlyOnce.Scope, Key: key}, Timeout: time.Minute, Note: func(string) {}}
+				c, signals := f.openFor(run), make(chan os.Signal, 1)
+				var due time.Time
+				command := script(func() int {
+					f.Set(memstore.Silent)
+					due = time.Now().Add(max(after, works))
+					time.AfterFunc(after, func() { signals <- syscall.SIGTERM })
+					<-time.After(works)
+					return 7
+				})
+				err := run.Supervise(runenv.With(f.Context(), command), c, supervisor.Command{}, signals, nil)
+				if run.Close(c); time.Since(due) > time.Second/2 {
+					f.Errorf("key %q, signal after %v: it ended %v late: %v", key, after, time.Since(due), err)
+				}
+				<-time.After(time.Minute) // a real process would exit, and not finish closing
+			})
+		}
+	}
+}

@@ -69,3 +69,20 @@ type LastFailure struct{ Why error }
 
 // Error returns the text of the reason.
 func (e LastFailure) Error() string { return e.Why.Error() }
+
+type hurryKey struct{}
+
+// OnHurry allows the supervisor to return without the registry's answer after a signal to stop, unless a success is being
+// recorded. It then calls f.
+func OnHurry(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, hurryKey{}, f)
+}
+
+// Hurry calls the function of [OnHurry], and reports whether there is one.
+func Hurry(ctx context.Context) bool {
+	f, ok := ctx.Value(hurryKey{}).(func())
+	if ok {
+		f()
+	}
+	return ok
+}
