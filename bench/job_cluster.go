@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -36,13 +37,20 @@ func (b *bench) defaultClient(p pass) *client.Client {
 	return c
 }
 
-// packageJobs is like clusterJobs for Python and Node.js, which call over HTTP.
+// packageJobs is like clusterJobs for Python and Node.js, which call over HTTP. A package closes its session and connections
+// during the turns of the others, so a batch can include opening them.
 func packageJobs(b *bench) {
-	c := b.keep(b.systems[0].crowded).(*oursCluster)
 	var callers []jobCaller
-	for _, l := range b.languages() {
-		run, stop := b.startJobCaller(l, client.ClusterVariable+"="+b.clusterDirectory(c, l.scope, ""))
-		b.cleanup, callers = append(b.cleanup, stop), append(callers, jobCaller{l.name, run})
+	start := func(s *system, root, suffix string) {
+		c := b.keep(s.crowded).(*oursCluster)
+		for _, l := range b.languagesIn(root) {
+			run, stop := b.startJobCaller(l, client.ClusterVariable+"="+b.clusterDirectory(c, l.scope, ""))
+			b.cleanup, callers = append(b.cleanup, stop), append(callers, jobCaller{l.name + suffix, run})
+		}
+	}
+	start(b.systems[0], "..", "")
+	if b.baseline != "" {
+		start(b.baselineSystem(), filepath.Join(b.baseline, "../.."), ", "+baseline)
 	}
 	b.compareRates("jobs on three servers", 1, callers...)
 	b.compareRates("jobs on three servers", 100, callers...)

@@ -89,7 +89,7 @@ func main() {
 	flag.Func("leaderd", "program to measure, PATH or NAME=PATH; several are compared (default ../bin/leaderd)", b.addLeaderd)
 	etcd := flag.String("etcd", "../.tools/bin/etcd", "etcd server; empty: none")
 	out := flag.String("out", "out", "directory for text, JSON and plots")
-	flag.StringVar(&b.baseline, "baseline", "", "another build of omnirelay, for the run row; the mesh row uses the leaderd beside it")
+	flag.StringVar(&b.baseline, "baseline", "", "another build of omnirelay, for the run row; mesh and packages-jobs use the leaderd beside it")
 	page := flag.String("page", "", "Markdown page whose tables to replace, such as RESULTS.md")
 	saved := flag.Bool("saved", false, "measure nothing, and fill -page with the results in -out")
 	flag.Usage = usage

@@ -32,10 +32,14 @@ func (b *bench) meshSystems() []*system {
 	if b.baseline == "" {
 		return systems
 	}
+	return append(systems, b.baselineSystem())
+}
+
+func (b *bench) baselineSystem() *system {
 	var other bench
 	must(other.addLeaderd(baseline + "=" + filepath.Join(filepath.Dir(b.baseline), "leaderd")))
 	b.report.Systems[baseline] = other.systems[0].version
-	return append(systems, other.systems...)
+	return other.systems[0]
 }
 
 // runTrigger measures one trigger on a new cluster.

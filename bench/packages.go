@@ -73,21 +73,25 @@ type language struct {
 }
 
 // languages returns those whose interpreter and package are there.
-func (b *bench) languages() (all []language) {
+func (b *bench) languages() []language { return b.languagesIn("..") }
+
+// languagesIn is like languages for the packages of any checkout.
+func (b *bench) languagesIn(root string) (all []language) {
+	pythonPath, unpacked := "PYTHONPATH="+filepath.Join(root, "clients/python/src"), value(os.MkdirTemp(b.dir, "package"))
 	if _, err := exec.LookPath("python3"); err == nil {
 		all = append(all, language{"Python", "python", "py",
-			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/member.py", "python", packagesTTL},
-			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/jobs.py"}})
+			[]string{pythonPath, "python3", "-B", "members/member.py", "python", packagesTTL},
+			[]string{pythonPath, "python3", "-B", "members/jobs.py"}})
 	} else {
 		b.report.remark(b.report.row, "Python is skipped, because python3 is not installed")
 	}
-	tarballs := value(filepath.Glob("../bin/omnirelay-leadership-*.tgz"))
+	tarballs := value(filepath.Glob(filepath.Join(root, "bin/omnirelay-leadership-*.tgz")))
 	if _, err := exec.LookPath("node"); err != nil || len(tarballs) == 0 {
 		b.report.remark(b.report.row, "Node.js is skipped; it needs node, and the result of `ci/clients-node build bin`")
 		return all
 	}
-	must(exec.Command("tar", "-C", b.dir, "-xzf", tarballs[len(tarballs)-1]).Run())
-	entry := filepath.Join(b.dir, "package/dist/esm/index.js")
+	must(exec.Command("tar", "-C", unpacked, "-xzf", tarballs[len(tarballs)-1]).Run())
+	entry := filepath.Join(unpacked, "package/dist/esm/index.js")
 	return append(all, language{"Node.js", "node", "mjs",
 		[]string{"node", "members/member.mjs", "node", packagesTTL, entry}, []string{"node", "members/jobs.mjs", entry}})
 }
