@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,13 +24,14 @@ type work = func(context.Context, client.Token) error
 
 func noWork(context.Context, client.Token) error { return nil }
 
-// forLocksAndJobs runs a test with each kind of call. Each job has a new key.
+// forLocksAndJobs runs a test with each kind of call. Each job has a new key. As by default, the cluster
+// begins a formation whenever it has no candidate.
 func forLocksAndJobs(t *testing.T, test func(*testing.T, *Cluster, func(*client.Client, client.Scope, work) error)) {
 	for name, lock := range map[string]bool{"lock": true, "job": false} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				var keys atomic.Int64
-				test(t, Start(t, Options{}), func(c *client.Client, s client.Scope, f work) error {
+				test(t, startForming(t, Options{}, 3), func(c *client.Client, s client.Scope, f work) error {
 					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 					defer cancel()
 					_, err := task{Job: client.Job{Scope: s, Key: fmt.Sprint(keys.Add(1))}, lock: lock}.callWith(ctx, c, f)
@@ -146,6 +148,33 @@ func TestAJobThatIsCancelledAtAnyStageCountsOnlyItsCalls(t *testing.T) {
 				check(warm, limit, after)
 				check(cluster.Member(client.Options{MemberID: "cold"}), limit, after)
 			}
+		}
+	})
+}
+
+func TestLocksThatWereTakenTogetherDelayNoOtherCall(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		cluster := startForming(t, Options{}, 3)
+		c := cluster.Member(client.Options{MemberID: "web"})
+		must(c.Once(t.Context(), client.Scope{ID: "formed"}, "k", noWork))
+		<-time.After(time.Second)
+		var session uint64
+		for _, scope := range []string{"a", "b", "c"} {
+			session = must(controlpb.NewLeadershipRunServiceClient(c).TakeRun(t.Context(), &controlpb.TakeRunRequest{
+				RequestId: scope, CallId: scope, Scope: scope, ShareSession: true, Lock: true,
+				Open: &controlpb.OpenSessionRequest{RequestId: "open", Ttl: durationpb.New(time.Minute)},
+			})).GetSession().GetSession()
+		}
+		var stands sync.WaitGroup
+		for _, scope := range []string{"a", "b", "c"} {
+			stands.Go(func() {
+				must(controlpb.NewLeadershipMemberServiceClient(c).Stand(t.Context(), &controlpb.StandRequest{Session: session, Selector: &controlpb.Selector{Id: scope}}))
+			})
+		}
+		stands.Wait()
+		began := time.Now()
+		if err := c.Lock(t.Context(), client.Scope{ID: "other"}, noWork); err != nil || time.Since(began) > time.Second/10 {
+			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 	})
 }

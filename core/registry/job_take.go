@@ -7,8 +7,16 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// TakesAtOnce reports whether one command can take a scope and begin its run.
-func (g *Registry) TakesAtOnce() bool { return g.follows(singleTakes) }
+// TakesAtOnce reports whether one command can take a scope and begin its run now.
+func (g *Registry) TakesAtOnce() bool {
+	return g.follows(singleTakes) && (!g.state.Forming || g.formsWithoutCandidates())
+}
+
+// formsWithoutCandidates reports whether a formation has begun only because no candidate is left. That is the normal state of a
+// cluster that serves only jobs and locks, so a take skips such a formation, and the next one begins after it.
+func (g *Registry) formsWithoutCandidates() bool {
+	return g.state.Forming && g.state.Formation > 1 && g.state.WaitNs == 0 && !g.Standing(1)
+}
 
 // standOnce holds an ordinary election with a candidacy that ends at once. It changes nothing if the scope is led, or the key
 // must not run.
@@ -23,7 +31,10 @@ func (g *Registry) standOnce(c *logpb.Stand, result *core.Result) *core.Error {
 	if led || campaigns || s.Noted || c.Run != nil && g.JobHistoryAt(id, g.entry.WallNs).Verdict(c.Run) != core.KeyDue {
 		return nil
 	}
+	forming := g.state.Forming
+	g.state.Forming = forming && !g.formsWithoutCandidates()
 	if err := g.stand(c); err != nil {
+		g.state.Forming = forming
 		return err
 	}
 	_ = g.withdraw(&logpb.Withdraw{Session: c.Session, Selector: c.Selector}, result) // the candidacy has just been added

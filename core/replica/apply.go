@@ -227,6 +227,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 		r.duties.continueElections(r.env.Now)
 	}
 	r.followReports(out.Commands)
+	r.followTakes(out.Commands)
 	r.attached.caughtUp()
 	if len(out.Sessions) > 0 {
 		r.scheduleAdvice()

@@ -138,7 +138,7 @@ func (r *Replica) form() {
 		return
 	}
 	c, ttl := &r.env.Config, r.env.Registry.ShortestTTL()
-	mayShorten := formation > 1 && wait == 0 && c.FormationWindow == core.DefaultFormationWindow
+	mayShorten := formation > 1 && wait == 0 && !r.hasFixedFormation()
 	if d.formation != formation {
 		d.formation, d.formAt = formation, r.env.Now.Add(max(r.env.Config.FormationWindow, r.env.Config.Epsilon.Stretch(wait)))
 		if mayShorten && !slices.ContainsFunc(r.env.Registry.State().Sessions, d.sharesScopes) {
@@ -156,6 +156,17 @@ func (r *Replica) form() {
 	r.initiate(&logpb.Command{Kind: &logpb.Command_EndFormation{
 		EndFormation: &logpb.EndFormation{Formation: formation},
 	}})
+}
+
+func (r *Replica) hasFixedFormation() bool {
+	return r.env.Config.FormationWindow != core.DefaultFormationWindow
+}
+
+// followTakes notes the sessions that are older than the formation which follows a take. form never sees the moment in between.
+func (r *Replica) followTakes(commands []*logpb.Command) {
+	if slices.ContainsFunc(commands, func(c *logpb.Command) bool { return c.GetStand().GetOnce() }) {
+		r.duties.formedSessions = r.env.Registry.NextSession()
+	}
 }
 
 // scheduleFormation has form look at a repeated formation as soon as that has a candidate.

@@ -144,6 +144,8 @@ type Status struct {
 	TermsLed         uint64
 	NodeChanges      uint64 // grows whenever the table of nodes may have changed
 	PendingRequests  int
+	// FixedFormation is true if even locks and jobs wait for a formation, because its window is not the default.
+	FixedFormation bool
 	// Nodes is what the registrar knows about the members of a raft log; empty elsewhere.
 	Nodes           []log.NodeProgress
 	AttachedMembers int
@@ -182,6 +184,7 @@ func (r *Replica) Status() Status {
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
 		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
 		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(), Pace: log.Pace, Backoff: log.Backoff,
+		FixedFormation: r.hasFixedFormation(),
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	if r.direct != nil {

@@ -89,13 +89,13 @@ func (t *take) member() string { return cmp.Or(t.Open.GetOpenSession().GetMember
 
 func (s *Server) chanceOf(t *take) (c chance, err error) {
 	var supported bool
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.read(func(g *registry.Registry, status replica.Status) {
 		supported = t.Begin == nil || g.KeepsJobKeys()
 		taken := g.Reply(t.ID())
 		switch leader, _ := g.Token(t.Scope()); {
 		case taken.GetFence() == 0:
 			c = s.prospectOf(g, t)
-			c.free = c.free && taken == nil
+			c.free = c.free && taken == nil && (!status.Forming || !status.FixedFormation)
 		case leader.Fence == taken.Fence && (slices.Contains(t.Sessions, taken.Session) || g.Reply(t.Open.GetRequestId()).GetSession() == taken.Session):
 			c.answer = s.runAnswer(g, t, taken.Attempts)
 		default:
@@ -117,9 +117,9 @@ func (s *Server) prospectOf(g *registry.Registry, t *take) (c chance) {
 	session := t.usableSession(g)
 	process := cmp.Or(t.Open.GetOpenSession(), &logpb.OpenSession{MemberId: t.member(), Process: session.Process, Labels: session.Labels})
 	o.Next, o.Obstacle = runqueue.Campaign, runqueue.ObstacleTo(g, t.Scope(), g.Prospect(process, t.Stand.GetStand()))
-	switch forming, _ := g.Forming(); {
+	switch {
 	case o.Obstacle == nil:
-		c.free = g.TakesAtOnce() && !forming && (session.ID != 0 || t.Open != nil)
+		c.free = g.TakesAtOnce() && (session.ID != 0 || t.Open != nil)
 	case t.NoWait && o.Obstacle.EndsTry:
 		o.Next = runqueue.Stop
 	case t.Begin != nil && len(t.Sessions) == 0 && s.crowded(g, g.JobHistory(t.Scope()), t.member()):

@@ -35,7 +35,7 @@ func (s *Step) take(c *logpb.Stand) {
 	during.checkElections()
 	if sc.GetLeader() != c.Session {
 		s.want(s.result.Fence == 0 && same(b.job(id), s.After.job(id)), id, "lost the election, but has a fence or a run")
-		s.want(b.Forming || s.Outcome.Unfilled || !s.fillable(during.After, sc), id, "left a scope vacant that it could lead")
+		s.want(b.delaysTakes() || s.Outcome.Unfilled || !s.fillable(during.After, sc), id, "left a scope vacant that it could lead")
 		return
 	}
 	s.promise(s.result.Fence == sc.Fence && s.result.Session == c.Session, check.TakenFenceProperty, id,
@@ -49,6 +49,11 @@ func (s *Step) take(c *logpb.Stand) {
 	s.checkBegun(run)
 }
 
+// delaysTakes reports whether a formation applies to takes: it is the first, waits for old leases, or has a candidate.
+func (s *State) delaysTakes() bool {
+	return s.Forming && (s.Formation == 1 || s.WaitNs > 0 || s.standing() > 0)
+}
+
 // duringTake returns the step as it would be if the candidacy of a take had stayed.
 func (s *Step) duringTake(c *logpb.Stand) *Step {
 	stand := &logpb.Stand{Selector: c.Selector, Priority: c.Priority}
@@ -59,7 +64,7 @@ func (s *Step) duringTake(c *logpb.Stand) *Step {
 	x.Stands = append(x.Stands, stand)
 	step, state := *s, *s.After
 	state.State = shallowCopy(s.After.State)
-	state.Sessions = slices.Clone(state.Sessions)
+	state.Sessions, state.Forming = slices.Clone(state.Sessions), state.Forming && s.Before.delaysTakes()
 	state.Sessions[slices.Index(state.Sessions, s.After.session(x.Id))] = x
 	step.After = &state
 	return &step

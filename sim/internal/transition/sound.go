@@ -167,7 +167,7 @@ func (s *Step) checkFormation() {
 	case !a.Forming && b.standing() > 0:
 		s.sound(a.standing() > 0 || a.FormationMembers <= 1, "", "the last member has left, and no new formation has begun")
 	}
-	if b.Forming && a.Forming && c.GetWriteLease() == nil {
+	if b.Forming && a.Forming && c.GetWriteLease() == nil && (takers == nil || b.delaysTakes()) {
 		s.sound(!slices.ContainsFunc(s.Outcome.Records, isElection), "", "a leader was elected during a formation")
 	}
 }
