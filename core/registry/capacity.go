@@ -31,7 +31,9 @@ func (s *scope) receiver() uint64 {
 
 func (g *Registry) countIncoming(sc *scope, sign int) {
 	if id := sc.receiver(); id != 0 {
-		g.addShare(id, sc, share{incoming: sign})
+		if s := g.sessions[core.SessionID(id)]; s != nil {
+			s.editShare(sc.set, func(x *share) { x.incoming += sign })
+		}
 		if g.incoming[id] += sign; g.incoming[id] == 0 {
 			delete(g.incoming, id)
 		}

@@ -312,6 +312,10 @@ func (b *ballot) choose(sc *scope) choice {
 	if owner := b.ownerInsteadOf(best, sc); owner != nil && !except(owner) {
 		return choice{owner, core.BasisFormerOwner, best.session}
 	}
+	// After an outage most workers are opening their own shards, and the search for a runner-up would pass over each of them.
+	if s := best.session; b.justResumed(s) && sc.ownedBy(s) && b.g.onReports(s, sc) {
+		return choice{winner: s, basis: core.BasisFormerOwner}
+	}
 	second := b.bestForFailover(slates, sc, func(s *session) bool { return s == best.session || except(s) })
 	if second.session == nil {
 		return choice{winner: best.session, basis: core.BasisOnlyCandidate}

@@ -24,36 +24,35 @@ type Registry struct {
 	scopes   map[string]*scope
 
 	// Derived from these.
-	history      History
-	replies      replyWindow
-	members      map[string][]core.SessionID // live sessions by member id, oldest first
-	scopeBytes   int                         // size of all scopes; see scope.size
-	declared     map[string]usage            // by member: the scopes that count against its quota
-	heldBytes    int                         // size of what all sessions hold; see held
-	askBytes     int                         // size of all asks, encoded
-	led          int                         // number of scopes with a leader
-	asked        map[string]*scope           // scopes that their leaders are asked to hand over
-	timed        map[string]*scope           // of these, those for which something is due at some time
-	resting      int                         // number of sessions that rest, counted for each scope
-	preparers    int                         // number of live sessions that prepare for scopes
-	limited      int                         // number of live sessions with a capacity
-	owners       map[uint32][]*session       // live sessions by ownerKey, oldest first
-	leaving      map[string]*scope           // scopes whose leaders are shutting down
-	incoming     map[uint64]int              // by session id, the shards that are being handed over to it
-	shares       map[shareKey]share          // what each session has of each set of shards
-	opening      map[string]*scope           // shards whose leaders have yet to report them
-	openingSince map[shareKey][]int64        // when those were elected, sorted
-	reporters    int                         // number of live sessions that report shards
-	fast         map[string]*scope           // scopes declared with FAST failover
-	unmet        map[string]*scope           // assigned scopes that their assignees do not lead
-	spread       map[familyZone]int          // led scopes whose placement spreads, by zone
-	placements   int                         // number of scopes with a placement
-	slates       slates                      // stands of the sessions that may be elected
-	vacant       vacancies                   // scopes without a leader
-	demand       demand                      // scopes that nobody wants
-	jobs         jobTable
-	leases       leaseChanges
-	removedIDs   map[core.NodeID]bool // ids of removed nodes
+	history    History
+	replies    replyWindow
+	members    map[string][]core.SessionID // live sessions by member id, oldest first
+	scopeBytes int                         // size of all scopes; see scope.size
+	declared   map[string]usage            // by member: the scopes that count against its quota
+	heldBytes  int                         // size of what all sessions hold; see held
+	askBytes   int                         // size of all asks, encoded
+	led        int                         // number of scopes with a leader
+	asked      map[string]*scope           // scopes that their leaders are asked to hand over
+	timed      map[string]*scope           // of these, those for which something is due at some time
+	resting    int                         // number of sessions that rest, counted for each scope
+	preparers  int                         // number of live sessions that prepare for scopes
+	limited    int                         // number of live sessions with a capacity
+	owners     map[uint32][]*session       // live sessions by ownerKey, oldest first
+	leaving    map[string]*scope           // scopes whose leaders are shutting down
+	incoming   map[uint64]int              // by session id, the shards that are being handed over to it
+	noShare    share                       // stays empty
+	opening    map[string]*scope           // shards whose leaders have yet to report them
+	reporters  int                         // number of live sessions that report shards
+	fast       map[string]*scope           // scopes declared with FAST failover
+	unmet      map[string]*scope           // assigned scopes that their assignees do not lead
+	spread     map[familyZone]int          // led scopes whose placement spreads, by zone
+	placements int                         // number of scopes with a placement
+	slates     slates                      // stands of the sessions that may be elected
+	vacant     vacancies                   // scopes without a leader
+	demand     demand                      // scopes that nobody wants
+	jobs       jobTable
+	leases     leaseChanges
+	removedIDs map[core.NodeID]bool // ids of removed nodes
 	// ttls counts the live sessions by TTL; shortestTTL is the lowest of these, or MaxTTL.
 	ttls        map[int64]int
 	shortestTTL int64
@@ -97,6 +96,7 @@ type session struct {
 	shards   int    // how many of its scopes are shards
 	regained int    // how many of those name it as their former owner
 
+	shares   []*share  // sorted by set
 	reported [][]trait // what its reporting candidacies select
 	service  string    // the namespaces that its candidacies name
 }
@@ -170,7 +170,7 @@ func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
 		removedIDs: map[core.NodeID]bool{}, declared: map[string]usage{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
 		maxVersion: cmp.Or(maxVersion, ProtocolVersion), demand: newDemand(), jobs: newJobTable(state),
 		unmet: map[string]*scope{}, spread: map[familyZone]int{}, owners: map[uint32][]*session{}, leaving: map[string]*scope{},
-		incoming: map[uint64]int{}, shares: map[shareKey]share{}, opening: map[string]*scope{}, openingSince: map[shareKey][]int64{},
+		incoming: map[uint64]int{}, opening: map[string]*scope{},
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
 	return g

@@ -25,50 +25,60 @@ func (g *Registry) balancedSet(sc *scope) string {
 	return sc.set
 }
 
-type shareKey struct {
-	session uint64
-	set     string
+// share counts a session's shards of one set. led includes opening.
+type share struct {
+	set                    string
+	led, opening, incoming int
+	openingSince           []int64 // when the opening shards were elected, sorted
 }
 
-// share counts a session's shards of one set. led includes opening.
-type share struct{ led, opening, incoming int }
+func (s *share) open() int { return s.led - s.opening }
 
-func (s share) open() int { return s.led - s.opening }
+func (s *share) pending() int { return s.opening + s.incoming }
 
-func (s share) pending() int { return s.opening + s.incoming }
+// findShare searches the session's shares. After an outage, each election reads those of all workers, and a map is too slow for that.
+func (s *session) findShare(set string) (at int, found bool) {
+	if len(s.shares) == 1 && s.shares[0].set == set {
+		return 0, true
+	}
+	return slices.BinarySearchFunc(s.shares, set, func(x *share, set string) int { return cmp.Compare(x.set, set) })
+}
 
-func (g *Registry) shareOf(s *session, sc *scope) share { return g.shares[shareKey{s.Id, sc.set}] }
+func (g *Registry) shareOf(s *session, sc *scope) *share {
+	if at, found := s.findShare(sc.set); found {
+		return s.shares[at]
+	}
+	return &g.noShare
+}
 
-func (g *Registry) addShare(session uint64, sc *scope, more share) {
-	key := shareKey{session, sc.set}
-	had := g.shares[key]
-	if sum := (share{had.led + more.led, had.opening + more.opening, had.incoming + more.incoming}); sum != (share{}) {
-		g.shares[key] = sum
-	} else {
-		delete(g.shares, key)
+func (s *session) editShare(set string, edit func(*share)) {
+	at, found := s.findShare(set)
+	if !found {
+		s.shares = slices.Insert(s.shares, at, &share{set: set})
+	}
+	if edit(s.shares[at]); s.shares[at].led == 0 && s.shares[at].incoming == 0 {
+		s.shares = slices.Delete(s.shares, at, at+1)
 	}
 }
 
 // countShare adds a led scope to the share of its leader (sign 1), or subtracts it (sign -1).
 func (g *Registry) countShare(sc *scope, sign int) {
-	key := shareKey{sc.Leader, sc.set}
-	since := g.openingSince[key]
-	at, _ := slices.BinarySearch(since, sc.IssuedWallNs)
-	switch {
-	case !sc.isShard():
-	case !sc.Opening:
-		g.addShare(sc.Leader, sc, share{led: sign})
-	case sign > 0:
-		g.addShare(sc.Leader, sc, share{led: 1, opening: 1})
-		g.opening[sc.Spec.Id] = sc
-		g.openingSince[key] = slices.Insert(since, at, sc.IssuedWallNs)
-	default:
-		g.addShare(sc.Leader, sc, share{led: -1, opening: -1})
-		delete(g.opening, sc.Spec.Id)
-		if g.openingSince[key] = slices.Delete(since, at, at+1); len(since) == 1 {
-			delete(g.openingSince, key)
-		}
+	if !sc.isShard() {
+		return
 	}
+	sc.leader.editShare(sc.set, func(x *share) {
+		x.led += sign
+		switch at, _ := slices.BinarySearch(x.openingSince, sc.IssuedWallNs); {
+		case !sc.Opening:
+		case sign > 0:
+			g.opening[sc.Spec.Id] = sc
+			x.openingSince = slices.Insert(x.openingSince, at, sc.IssuedWallNs)
+		default:
+			delete(g.opening, sc.Spec.Id)
+			x.openingSince = slices.Delete(x.openingSince, at, at+1)
+		}
+		x.opening = len(x.openingSince)
+	})
 }
 
 // loadKey stands for a session's shards of one set or, without a set, for all its scopes.

@@ -57,7 +57,17 @@ func (g *Registry) indexStands(s *session) {
 
 // reports says whether a session has promised to report a shard.
 func (s *session) reports(sc *scope) bool {
-	return sc.isShard() && slices.ContainsFunc(s.reported, func(asked []trait) bool { return hasAll(sc.Spec, asked) })
+	return sc.isShard() && slices.ContainsFunc(s.reported, sc.shardHasAll)
+}
+
+// shardHasAll is like hasAll, but finds a shard's namespace without a lookup in its labels.
+func (s *scope) shardHasAll(asked []trait) bool {
+	for _, t := range asked {
+		if isSet := t.name == core.LabelNamespace && t.value == s.set && s.set != ""; !isSet && !t.of(s.Spec) {
+			return false
+		}
+	}
+	return true
 }
 
 // Unproven reports whether a session has promised to report a shard, and has no shard of that set open.

@@ -15,7 +15,7 @@ const muchSlower = 4
 
 // stalled reports whether a session has long been opening a shard of the same set as sc.
 func (g *Registry) stalled(s *session, sc *scope, wallNs int64) bool {
-	since := g.openingSince[shareKey{s.Id, sc.set}]
+	since := g.shareOf(s, sc).openingSince
 	return len(since) > 0 && time.Duration(wallNs-since[0]) >= core.SlowOpening
 }
 

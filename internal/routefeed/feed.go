@@ -116,7 +116,7 @@ func (f *Feed) Update(pattern string, after, least core.Cursor) (*Message, error
 // merge returns one change for each scope whose leader or cordon the records have changed.
 func merge(records []*core.Record) []Change {
 	type summary struct{ firstEnd, last, cordon *core.Record }
-	byScope := map[string]summary{}
+	byScope := make(map[string]summary, len(records)/2)
 	for _, r := range records {
 		s := byScope[r.Scope]
 		switch kind := core.EventKind(r.Kind); {

@@ -113,7 +113,7 @@ func encodeBlocks(records []*core.Record) (blocks []block, err error) {
 		plain, hashes = plain[:0], hashes[:0]
 		for n := 0; len(records) > 0 && n < blockRecords && len(plain) < blockBytes; n, records = n+1, records[1:] {
 			r := records[0]
-			if plain, err = (proto.MarshalOptions{}).MarshalAppend(protowire.AppendVarint(plain, uint64(proto.Size(r))), r); err != nil {
+			if plain, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(protowire.AppendVarint(plain, uint64(proto.Size(r))), r); err != nil {
 				return nil, err
 			}
 			b.last, b.minWallNs, b.maxWallNs = r.Seq, min(b.minWallNs, r.WallNs), max(b.maxWallNs, r.WallNs)

@@ -65,6 +65,10 @@ func (c *contest) checkFormerOwner(d core.Details, winner *logpb.Session) (decid
 				(load(rival)*int(owner.Weight) >= (load(owner)-1)*int(rival.Weight) || owner.Resumed && c.age(owner) < core.ColdStart)
 		}
 	}
+	if owner == winner && owner.Resumed && c.age(owner) < core.ColdStart && c.After.pooled(c.scope) && reports(owner, c.scope) {
+		rival := c.runnerUp(owner, d) // a worker that is back from an outage wins as the owner even if it ranks first
+		due = due || rival == nil || c.compare(rival, owner).order > 0
+	}
 	if due != decided || due && winner != owner {
 		c.Fail(check.FormerOwnerProperty, c.scope.Spec.Id, "revision %d elects session %d for {%v} as %s, and the former owner is session %d",
 			c.After.Revision, winner.Id, c.scope, d.Basis, owner.GetId())
