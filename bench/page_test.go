@@ -1,6 +1,10 @@
 package main
 
 import (
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -66,6 +70,27 @@ func TestMarkersAreChecked(t *testing.T) {
 	} {
 		if _, err := new(report).fill(page); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", page, err, want)
+		}
+	}
+}
+
+func TestThePerformancePageQuotesTheResults(t *testing.T) {
+	results := string(value(os.ReadFile("RESULTS.md")))
+	page := string(value(os.ReadFile("../docs/reference/performance.md")))
+	quotes := regexp.MustCompile(`(?m)^\| [^|]+ \| (.+) \| (\d+) \(\x60(\S+)\x60\) \|`).FindAllStringSubmatch(page, -1)
+	if len(quotes) == 0 {
+		t.Fatal("the page quotes no result")
+	}
+	for _, q := range quotes {
+		_, table, _ := strings.Cut(results, "<!-- bench:"+q[3]+" -->")
+		table, _, _ = strings.Cut(table, endMarker)
+		isQuoted := func(line string) bool {
+			cells := strings.Split(line, " | ")
+			isMissing := func(figure string) bool { return figure != "-" && !slices.Contains(cells[2:], figure) }
+			return len(cells) > 2 && cells[1] == q[2] && !slices.ContainsFunc(strings.Split(q[1], " | "), isMissing)
+		}
+		if value(strconv.Atoi(q[2])) < 5 || !slices.ContainsFunc(strings.Split(table, "\n"), isQuoted) {
+			t.Errorf("RESULTS.md has no such line with at least five samples: %s", q[0])
 		}
 	}
 }
