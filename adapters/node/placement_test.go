@@ -194,7 +194,7 @@ func TestACoordinatorAssignsUnderItsToken(t *testing.T) {
 		token := s.leads(ctl, control.ID)
 
 		workers := must(ctl.Processes(ctx, "shard/orders/*"))
-		if got := fmt.Sprint(workers); got != "[{one orders 127.0.0.1:1 map[zone:a] 1 true true 4} {two orders 127.0.0.1:1 map[zone:b] 1 true true 0}]" {
+		if got := fmt.Sprint(workers); got != "[{one orders 127.0.0.1:1 map[zone:a] 1 true true 4  false} {two orders 127.0.0.1:1 map[zone:b] 1 true true 0  false}]" {
 			t.Errorf("the workers are %s", got)
 		}
 		before := s.status().Revision
