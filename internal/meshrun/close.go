@@ -26,20 +26,28 @@ func (r *Run) hasShortLease() bool {
 // Close closes the client before the process exits. After a timeout or a signal, it does not wait for a registry that has stopped
 // answering. It then returns false, and the witness or the lease must end the session.
 func (r *Run) Close(c *client.Client) (waited bool) {
-	silent, closed := r.gaveUp != nil && !r.answers(c), make(chan struct{})
-	go func() {
-		defer close(closed)
-		_ = c.Close() // its session would expire all the same
-	}()
+	silent, closed := r.gaveUp != nil && !r.answers(c), make(chan error, 1)
+	go func() { closed <- c.Close() }()
 	for !silent {
 		select {
-		case <-closed:
+		case err := <-closed:
+			if err != nil && !r.hasShortLease() {
+				r.noteBlocked()
+			}
 			return true
 		case s := <-r.signals:
 			silent = (s == syscall.SIGTERM || s == syscall.SIGINT) && !r.answers(c)
 		}
 	}
 	return false
+}
+
+func (r *Run) noteBlocked() {
+	text := "the registry did not answer, so " + r.Job.Scope.ID + " may stay blocked until this run's lease ends"
+	if !r.began.IsZero() && r.isJob() {
+		text += "; to free it sooner, run " + r.Hint("jobs", "end", "--scope", r.Job.Scope.ID)
+	}
+	r.Note(text)
 }
 
 func (r *Run) answers(c *client.Client) bool {

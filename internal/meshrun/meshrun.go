@@ -93,13 +93,11 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	}
 	if r.limit() > 0 {
 		ctx = jobcall.WithTimeout(ctx, r.limit())
-	} else {
-		ctx = jobcall.BeforeExit(ctx)
 	}
 	if r.hasShortLease() {
 		r.signals, ctx = signals, jobcall.OnHurry(ctx, func() { r.gaveUp = context.Canceled })
 	}
-	code, err := job.Run(context.WithoutCancel(ctx))
+	code, err := job.Run(jobcall.BeforeExit(context.WithoutCancel(ctx)))
 	if err == nil && code != 0 && (r.Quiet || r.isJob()) {
 		r.Note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
 	}

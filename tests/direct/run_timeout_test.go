@@ -82,7 +82,11 @@ func TestARunThatFailsInAnOutageDoesNotBlockItsRetry(t *testing.T) {
 	const outage = 25 * time.Second
 	for _, signalled := range []bool{false, true} {
 		withFleet(t, func(f *fleet) {
-			run := &meshrun.Run{Job: client.Job{Scope: onlyOnce.Scope, Key: "k"}, Note: func(string) {}}
+			var said string
+			run := &meshrun.Run{
+				Job: client.Job{Scope: onlyOnce.Scope, Key: "k"}, Timeout: 5 * time.Minute,
+				Note: func(text string) { said = text }, Hint: func(words ...string) string { return strings.Join(words, " ") },
+			}
 			c, signals, began := f.openFor(run), make(chan os.Signal, 1), time.Now()
 			time.AfterFunc(outage, func() { f.Set(memstore.Up) })
 			if signalled {
@@ -92,7 +96,9 @@ func TestARunThatFailsInAnOutageDoesNotBlockItsRetry(t *testing.T) {
 			if exit, ok := errors.AsType[*meshrun.Exit](err); !ok || exit.Code != 7 || signalled && time.Since(began) > 1500*time.Millisecond {
 				f.Errorf("got %v after %v", err, time.Since(began))
 			}
-			run.Close(c)
+			if run.Close(c); strings.Contains(said, "jobs end") != signalled {
+				f.Errorf("its last words are %q", said)
+			}
 			<-time.After(outage - time.Since(began))
 			if ran, err := f.near(client.Options{}).RunJob(f.limited(time.Second), run.Job, nothing); !ran && !signalled {
 				f.Errorf("the retry did not run: %v", err)

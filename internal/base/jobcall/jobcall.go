@@ -57,7 +57,7 @@ func (e Unstarted) Error() string { return e.Why.Error() }
 
 type exitKey struct{}
 
-// BeforeExit tells the supervisor that the process exits after the call, and has no time limit.
+// BeforeExit tells the supervisor that the process exits after the call.
 func BeforeExit(ctx context.Context) context.Context { return context.WithValue(ctx, exitKey{}, true) }
 
 // IsBeforeExit reports whether ctx comes from [BeforeExit].
