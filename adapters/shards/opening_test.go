@@ -9,10 +9,10 @@ import (
 )
 
 func TestOperatorsAreToldOfShardsThatAreNotOpen(t *testing.T) {
-	withPods(t, func(w *podWorld) {
-		w.start("web", podSpec{sets: podOrders})
+	withReplicas(t, func(w *replicaWorld) {
+		w.start("web", replicaSpec{sets: podOrders})
 		time.Sleep(5 * time.Second)
-		c := w.start("canary", podSpec{sets: podOrders, broken: "gained-hangs"}).client
+		c := w.start("canary", replicaSpec{sets: podOrders, broken: "gained-hangs"}).client
 		time.Sleep(15 * time.Second)
 		status, err := controlpb.NewLeadershipMeshServiceClient(c).ReadStatus(w.t.Context(), &controlpb.ReadStatusRequest{})
 		workers := status.GetTroubledWorkers()
@@ -31,11 +31,11 @@ func TestOperatorsAreToldOfShardsThatAreNotOpen(t *testing.T) {
 }
 
 func TestOpenTimeoutEndsOnlyAnOpeningThatTakesTooLong(t *testing.T) {
-	withPods(t, func(w *podWorld) {
-		w.start("web", podSpec{sets: podOrders, openTimeout: 2 * time.Second})
+	withReplicas(t, func(w *replicaWorld) {
+		w.start("web", replicaSpec{sets: podOrders, openTimeout: 2 * time.Second})
 		time.Sleep(5 * time.Second)
 		w.figures()
-		w.start("canary", podSpec{sets: podOrders, openTimeout: 2 * time.Second, broken: "gained-hangs"})
+		w.start("canary", replicaSpec{sets: podOrders, openTimeout: 2 * time.Second, broken: "gained-hangs"})
 		time.Sleep(30 * time.Second)
 		if f := w.figures(); f.LongestGap > 3*time.Second || f.Cold != 6 {
 			w.t.Errorf("got %+v, want three tries with two shards, of 2 s each", f)

@@ -28,7 +28,7 @@ func (f *fleet) limited(d time.Duration) context.Context {
 
 var onlyOnce = client.Job{Scope: client.Scope{ID: "job"}, Key: "k", Attempts: 1}
 
-func TestAJobThatStartsInAnOutageKeepsItsAttempt(t *testing.T) {
+func TestAnOutageUsesUpNoAttemptOfAJobThatStartsInIt(t *testing.T) {
 	for _, reach := range []memstore.Reach{memstore.Refusing, memstore.Silent} {
 		for _, outage := range []time.Duration{3500 * time.Millisecond, 5 * time.Second, 8 * time.Second, 40 * time.Second} {
 			for _, after := range []time.Duration{100 * time.Millisecond, 2 * time.Second} {
