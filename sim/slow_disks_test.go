@@ -82,3 +82,64 @@ func TestARegistrarWhoseDiskAloneHangsIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+// deposedBy counts the healthy leaders that lose a lease to a disturbance, in a number of clusters.
+func deposedBy(t *testing.T, ttl time.Duration, seeds uint64, disturb func(r *slaRun)) (deposed int) {
+	t.Helper()
+	for seed := range seeds {
+		d := shortDeployment(ms, 3)
+		d.LeaseDuration = ttl
+		r := newSLARun(&d, seed, nil)
+		t.Cleanup(r.w.stop)
+		if !r.settle() {
+			t.Fatal("the cluster did not settle")
+		}
+		r.waiting = map[string]uint64{}
+		disturb(r)
+		if r.w.RunTo(r.w.Now + int64(2*ttl)); len(r.w.checks.violations) > 0 {
+			t.Fatal(r.w.checks.violations)
+		}
+		deposed += r.deposed
+	}
+	return deposed
+}
+
+// A follower can show an entry to its members while the registrar, which has committed it, still writes the next one.
+func TestAStallAmidElectionsCostsNoLease(t *testing.T) {
+	deposed := deposedBy(t, 200*ms, 6, func(r *slaRun) {
+		disk := r.w.nemesis.registrar().disk
+		disk.syncMin, disk.syncMax = 20*ms, 20*ms
+		for range 2 {
+			r.resignOne()
+			r.w.RunTo(r.w.Now + int64(5*ms))
+		}
+		disk.stalledTo = r.w.Now + int64(250*ms)
+	})
+	if deposed > 0 {
+		t.Errorf("%d leaders were deposed", deposed)
+	}
+}
+
+// A new registrar renews nothing until the votes and its first entry are durable. This is what a shared machine does to short leases.
+func TestOnlyAnElectionOnSlowDisksCostsShortLeases(t *testing.T) {
+	for _, c := range []struct {
+		ttl, pause, sync time.Duration
+		deposes          bool
+	}{
+		{500 * ms, 200 * ms, ms, false},
+		{500 * ms, 0, 300 * ms, false},
+		{500 * ms, 200 * ms, 300 * ms, true},
+		{2 * sec, 200 * ms, 300 * ms, false},
+	} {
+		deposed := deposedBy(t, c.ttl, 6, func(r *slaRun) {
+			for _, n := range r.w.replicas {
+				n.disk.syncMin, n.disk.syncMax = c.sync/3, c.sync
+			}
+			r.w.nemesis.registrar().Pause(c.pause)
+			r.resignOne()
+		})
+		if (deposed > 0) != c.deposes {
+			t.Errorf("%+v: %d leaders were deposed", c, deposed)
+		}
+	}
+}

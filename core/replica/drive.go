@@ -141,8 +141,8 @@ func (d *Drive) settle() error {
 
 // persist writes the batch of the latest Ready. [Drive.Renew] may be called meanwhile.
 func (d *Drive) persist(b log.Batch) error {
-	d.replica.beginWrite()
-	defer func() { d.replica.writing = nil }()
+	d.replica.beginWrite(&b)
+	defer d.replica.endWrite()
 	return d.log.Persist(b)
 }
 

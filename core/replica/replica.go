@@ -45,6 +45,7 @@ type Replica struct {
 	pause      pause
 	lapses     []lapse        // the latest ones
 	writing    busyLog        // the log, while leases are renewed during one of its writes
+	unapplied  uint64         // the committed entries that wait for that write
 	jump       *logpb.Command // requested by an operator; nil: none
 
 	out                             Emission
@@ -307,8 +308,8 @@ func (r *Replica) collectAcks() {
 		}
 	}
 	for _, a := range r.keeper.TakeAcks() {
-		if a.Cursor > r.env.Registry.Revision() {
-			continue // the member has seen entries that this log lost, or that are not applied here yet
+		if a.Cursor > r.committedRevision() {
+			continue // the member has seen entries that this log lost
 		}
 		if a.Home == r.env.Config.ID {
 			r.returnAck(a.Conn, a.Ack)

@@ -26,11 +26,18 @@ type busyLog interface {
 var _ busyLog = (*raft.Log)(nil)
 
 // beginWrite must be called before the batch of the latest Ready is written.
-func (r *Replica) beginWrite() {
+func (r *Replica) beginWrite(b *log.Batch) {
 	if l, can := r.log.(busyLog); can && l.ConfirmsWhileWriting() {
-		r.writing = l
+		applied := r.log.AppliedTo()
+		r.writing, r.unapplied = l, max(b.HardState.GetCommit(), applied)-applied
 	}
 }
+
+func (r *Replica) endWrite() { r.writing, r.unapplied = nil, 0 }
+
+// committedRevision returns a revision that this copy is certain to reach, since each entry raises it by at least one. During a
+// write, other replicas may already have shown that revision to their members.
+func (r *Replica) committedRevision() uint64 { return r.env.Registry.Revision() + r.unapplied }
 
 // Renews reports whether [Drive.Renew] has work to do during the running call of [log.Disk.Persist].
 func (d *Drive) Renews() bool {
