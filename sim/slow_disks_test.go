@@ -120,26 +120,33 @@ func TestAStallAmidElectionsCostsNoLease(t *testing.T) {
 	}
 }
 
-// A new registrar renews nothing until the votes and its first entry are durable. This is what a shared machine does to short leases.
-func TestOnlyAnElectionOnSlowDisksCostsShortLeases(t *testing.T) {
-	for _, c := range []struct {
-		ttl, pause, sync time.Duration
-		deposes          bool
-	}{
-		{500 * ms, 200 * ms, ms, false},
-		{500 * ms, 0, 300 * ms, false},
-		{500 * ms, 200 * ms, 300 * ms, true},
-		{2 * sec, 200 * ms, 300 * ms, false},
+// A pause makes renewals depend on writes: a late member's mark must be withdrawn, and a late registrar's successor must be
+// elected. On a shared machine, a pause and a slow disk therefore cost a short lease together, although neither does alone.
+func TestAPauseCostsAShortLeaseOnlyOnSlowDisks(t *testing.T) {
+	for paused, pause := range map[string]func(*World, time.Duration){
+		"member":    func(w *World, d time.Duration) { w.members[0].Pause(d) },
+		"registrar": func(w *World, d time.Duration) { w.nemesis.registrar().Pause(d) },
 	} {
-		deposed := deposedBy(t, c.ttl, 6, func(r *slaRun) {
-			for _, n := range r.w.replicas {
-				n.disk.syncMin, n.disk.syncMax = c.sync/3, c.sync
+		for _, c := range []struct {
+			ttl, pause, sync time.Duration
+			deposes          bool
+		}{
+			{500 * ms, 200 * ms, ms, false},
+			{500 * ms, 0, 300 * ms, false},
+			{500 * ms, 200 * ms, 300 * ms, true},
+			{2 * sec, 200 * ms, 300 * ms, false},
+		} {
+			deposed := deposedBy(t, c.ttl, 6, func(r *slaRun) {
+				for _, n := range r.w.replicas {
+					n.disk.syncMin, n.disk.syncMax = c.sync/3, c.sync
+				}
+				pause(r.w, c.pause)
+				r.w.RunTo(r.w.Now + int64(c.pause))
+				r.resignOne()
+			})
+			if (deposed > 0) != c.deposes {
+				t.Errorf("TTL %v, syncs of %v, %s paused for %v: %d leaders were deposed", c.ttl, c.sync, paused, c.pause, deposed)
 			}
-			r.w.nemesis.registrar().Pause(c.pause)
-			r.resignOne()
-		})
-		if (deposed > 0) != c.deposes {
-			t.Errorf("%+v: %d leaders were deposed", c, deposed)
 		}
 	}
 }
