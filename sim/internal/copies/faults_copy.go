@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/omnirelay/leadership/core/store"
@@ -26,6 +27,14 @@ func (w *World) kill(c *appCopy) {
 			}
 		})
 	}
+}
+
+// abandonTurn leaves the request of a copy that asked for a turn of 40 ms and then died. Random kills hardly ever hit that moment.
+func (w *World) abandonTurn() {
+	w.withAny(w.copies, func(c *appCopy) {
+		request := store.Cell{Name: "t-1", Value: fmt.Appendf(nil, "1 0 0 %d %d", 40*ms, c.Wall())}
+		w.startCall(nil, &store.Call{Timeout: exitWithin, Renew: &store.Renew{Hints: []store.Cell{request}}}, func(*store.Reply) {})
+	})
 }
 
 func (w *World) pauseCopy() {

@@ -47,6 +47,7 @@ func features() []feature {
 		{"kills", 50, 2 * sec, 10 * sec, (*World).killCopy},
 		{"pauses", 40, sec, 8 * sec, (*World).pauseCopy},
 		{"stalls", 20, 3 * sec, 10 * sec, (*World).stallCopy},
+		{"abandoned turns", 10, 4 * sec, 10 * sec, (*World).abandonTurn},
 		{"bad link", 35, 2 * sec, 8 * sec, (*World).spoilLink},
 		{"bad network", 25, 5 * sec, 15 * sec, (*World).spoilNetwork},
 		{"store pauses", 20, 4 * sec, 15 * sec, (*World).pauseStore},
