@@ -253,6 +253,18 @@ func TestAFailoverDoesNotWaitForAProcessThatHasJustResumed(t *testing.T) {
 	s.wantShares("b:40 c:20")
 }
 
+func TestAResumedWorkerIsTheFormerOwnerOfOnlyItsOwnShards(t *testing.T) {
+	s := withShards(t, 2)
+	first := s.worker("a", "reports=1")
+	s.pass(time.Minute)
+	s.worker("a", fmt.Sprint("reports=1 outage=1 replaces=", first))
+	own := s.last(core.EventElected)
+	s.ok("declare shard/other/00 shard/other/01")
+	if a, b := core.DetailsOf(own).Basis, core.DetailsOf(s.last(core.EventElected)).Basis; a != core.BasisFormerOwner || b != core.BasisOnlyCandidate {
+		t.Errorf("it won its own shard as %q, and a new one as %q", a, b)
+	}
+}
+
 func TestTheLastOwnerOfAllShardsIsNotFlooded(t *testing.T) {
 	s := established(t, "")
 	s.ok("close 3", "close 4")
