@@ -9,7 +9,7 @@ import { printed, script, start, until } from './support.mjs'
 const page = 'docs/build/shards.md', source = printed(page, 'function scopeOf')
 const read = path => readFileSync(join(process.env.CHECKOUT, path), 'utf8')
 const resolved = source.replace('@omnirelay/leadership', import.meta.resolve('@omnirelay/leadership'))
-const { owner, scopeOf } = await import(`data:text/javascript,${encodeURIComponent(resolved)}`)
+const { owner, owns, scopeOf } = await import(`data:text/javascript,${encodeURIComponent(resolved)}`)
 
 export default function () {
   it('gives keys the same shards as Go', () => {
@@ -29,7 +29,9 @@ export default function () {
     }
 
     assert.equal(await owner('alice'), undefined)
-    const workers = [8001, 8002].map(port => script(`${source}await serve('127.0.0.1:${port}')`))
+    assert.equal(owns('alice'), false)
+    const handler = `setInterval(() => owns('alice') && console.log('serving alice'), 100)\n`
+    const workers = [8001, 8002].map(port => script(`${source}${handler}await serve('127.0.0.1:${port}')`))
     t.after(() => {
       for (const worker of workers) worker.kill()
       return api('scopes/retire', { scopes: [...keys.keys()] })
@@ -38,5 +40,6 @@ export default function () {
     workers[0].kill('SIGKILL')
     await until('the failover', () => ownersAre('127.0.0.1:8002'))
     for (const scope of keys.keys()) await workers[1].line(`owning ${scope}`)
+    await workers[1].line('serving alice')
   })
 }

@@ -8,6 +8,14 @@ from typing import Any
 from .support import ROOT, ClusterCase, printed, until
 
 PAGE = "docs/build/shards.md"
+WORKER = """
+import threading, time
+threading.Thread(target=serve, args=["127.0.0.1:{port}"], daemon=True).start()
+while not owns("alice"):
+    time.sleep(0.05)
+print("serving alice")
+threading.Event().wait()
+"""
 
 
 class RecipeTest(ClusterCase):
@@ -34,8 +42,10 @@ class RecipeTest(ClusterCase):
             return {address if self.recipe["owner"](key) == address else None for address, key in samples.items()}
 
         self.assertIsNone(self.recipe["owner"]("alice"))
-        first, second = (self.python(f"{self.source}serve('127.0.0.1:{port}')") for port in (8001, 8002))
+        self.assertFalse(self.recipe["owns"]("alice"))
+        first, second = (self.python(self.source + WORKER.format(port=port)) for port in (8001, 8002))
         until(lambda: owners() == {"127.0.0.1:8001", "127.0.0.1:8002"}, "two owners")
         first.process.kill()
         until(lambda: owners() == {"127.0.0.1:8002"}, "the failover")
         until(lambda: all(f"owning {scope}" in second.output for scope in keys), "the work on every shard")
+        until(lambda: "serving alice" in second.output, "a key that the worker owns")
