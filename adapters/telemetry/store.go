@@ -15,7 +15,7 @@ import (
 
 // What a call on an external store can be, and what can become of it.
 var (
-	storeCalls    = []string{"append", "confirm", "fetch", "publish", "checkpoint", "attest", "close", "replace", "trail"}
+	storeCalls    = []string{"append", "confirm", "fetch", "publish", "checkpoint", "attest", "close", "replace", "renew", "trail"}
 	storeStatuses = map[store.Status]string{store.OK: "ok", store.Refused: "refused", store.Failed: "failed", store.Unfit: "unfit"}
 )
 
@@ -99,6 +99,6 @@ func (s *storeMetrics) failed(logger *slog.Logger, writes bool, begun time.Time)
 }
 
 func storeCallName(c *store.Call) string {
-	is := []bool{c.Append != nil, c.Confirm != nil, c.Fetch != nil, c.Publish != nil, c.Checkpoint != nil, c.Attest != nil, c.Close != nil, c.Replace != nil, true}
+	is := []bool{c.Append != nil, c.Confirm != nil, c.Fetch != nil, c.Publish != nil, c.Checkpoint != nil, c.Attest != nil, c.Close != nil, c.Replace != nil, c.Renew != nil, true}
 	return storeCalls[slices.Index(is, true)]
 }

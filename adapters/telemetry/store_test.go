@@ -35,7 +35,8 @@ func TestStoreMetricsAreThereFromTheStart(t *testing.T) {
 func TestStoreCallsAreNamed(t *testing.T) {
 	calls := []store.Call{
 		{Append: &store.Append{}}, {Confirm: &store.Confirm{}}, {Fetch: &store.Fetch{}}, {Publish: &store.Publish{}},
-		{Checkpoint: &store.Checkpoint{}}, {Attest: &store.Attest{}}, {Close: &store.Close{}}, {Replace: &store.Replace{}}, {Trail: &store.Trail{}},
+		{Checkpoint: &store.Checkpoint{}}, {Attest: &store.Attest{}}, {Close: &store.Close{}}, {Replace: &store.Replace{}},
+		{Renew: &store.Renew{}}, {Trail: &store.Trail{}},
 	}
 	for i, c := range calls {
 		if name := storeCallName(&c); name != storeCalls[i] {
