@@ -84,6 +84,10 @@ func (g target) test(t *testing.T) {
 	if !g.alone {
 		second = start(t, command, dir)
 	}
+	// All servers start at once, which can take longer than a check waits.
+	for _, s := range []server{first, second} {
+		receive(newTrial(t, s, s, "plain").send(s, "write", wholeBody))
+	}
 	var all sync.WaitGroup
 	lanes := make(chan struct{}, g.lanes)
 	try := func(name string, r rule, style string, second server) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -40,15 +41,18 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 	s.await("a missed job", `ALERTS{alertname="LeadershipJobMissed",scope="frequent"}`, 1)
 	s.await("a failed job", `ALERTS{alertname="LeadershipJobFailed",scope="broken"}`, 1)
 
-	harness.Start(t, harness.Omnirelay(strings.Fields("mesh run --ttl 1m --scope steady -- sleep 3600")...))
+	steady := harness.Start(t, harness.Omnirelay(strings.Fields("mesh run --ttl 1m --scope steady -- sleep 3600")...))
 	s.await("a leader", `mesh_leadership_leader{scope="steady"}`, 1)
 	s.checkPrinted(printedMetrics(t))
 	s.wantOnlyAlerts("LeadershipJobMissed", "LeadershipJobFailed")
 	s.await("no metric of a registrar", `absent(mesh_leadership_registrar)`, 1)
 	doomed := harness.Start(t, harness.Omnirelay(strings.Fields("mesh run --scope doomed -- sleep 3600")...))
 	s.await("another leader", `mesh_leadership_leader{scope="doomed"}`, 1)
+	steady.Signal(syscall.SIGSTOP) // the page has a store latency only if it ends the dead session itself
 	doomed.Kill()
+	s.await("a write of the page", `sum(mesh_leadership_store_call_seconds_count{call!="fetch"}) > bool 0`, 1)
 	s.await("a scope without a leader", `ALERTS{alertname="LeadershipScopesUnled"}`, 1)
+	steady.Signal(syscall.SIGCONT)
 	s.await("a missed election window", `ALERTS{alertname="LeadershipElectionWindowMissed"}`, 1)
 	page.Awaits("maxElectionWindow", "scope=doomed")
 	s.checkRows("Now", "Leadership", "External store", "Jobs")
