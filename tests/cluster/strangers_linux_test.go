@@ -44,6 +44,9 @@ func silent(t *testing.T, addresses []string, each int) {
 // every listener, while each node is stopped and started again.
 func TestARollingRestartBesideSilence(t *testing.T) {
 	t.Parallel()
+	if loopbacktest.Dialer(8).LocalAddr == nil {
+		t.Skip("needs a second loopback address: before a handshake, a node can tell its clients from the others only by their address")
+	}
 	c := harness.New(t, harness.Options{Gossip: true, Settings: "limits: {connections: 32, connectionsPerAddress: 32}\n"})
 	var addresses []string
 	for _, n := range c.Nodes {
