@@ -153,3 +153,48 @@ func TestARunMayFollowACancelledRunAtOnce(t *testing.T) {
 
 // An Example cannot be given a *testing.T, so the package's example runs here.
 func TestTheExample(t *testing.T) { testPartition(t) }
+
+// Alice learns of a transfer after her context has ended with ErrLeaseLapsed, while her function still runs.
+func TestOnlyAnEvictionCutsTheMarginShort(t *testing.T) {
+	for name, c := range map[string]struct {
+		within   *durationpb.Duration
+		withhold bool
+		leader   string
+	}{
+		"handover":          {leader: "alice"},
+		"eviction":          {within: durationpb.New(0), leader: "bob"},
+		"withheld eviction": {within: durationpb.New(0), withhold: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(t *testing.T, s scenario) {
+				const margin = 4 * time.Second
+				ended := make(chan context.Context, 1)
+				alice := s.join(client.Options{MemberID: "alice", TTL: 10 * time.Second, Margin: margin}, func(ctx context.Context, _ client.Token) error {
+					if c.withhold {
+						client.Withhold(ctx)
+					}
+					<-ctx.Done()
+					if errors.Is(context.Cause(ctx), client.ErrLeaseLapsed) {
+						ended <- ctx
+						time.Sleep(margin)
+					}
+					return nil
+				}, billingScope)
+				s.AwaitLeader("billing", alice)
+				bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope)
+				s.Cut("alice")
+				ctx := <-ended
+				s.ask(&controlpb.TransferRequest{Scope: "billing", Within: c.within})
+				s.Heal("alice")
+				time.Sleep(margin * 9 / 10)
+				if err := client.Leading(ctx); (err == nil) != (c.leader == "alice") {
+					t.Errorf("Leading returns %v for alice, want the leader to be %q", err, c.leader)
+				}
+				if _, holds := bob.Holds("billing"); holds != (c.leader == "bob") {
+					t.Errorf("Holds returns %t for bob, want the leader to be %q", holds, c.leader)
+				}
+				s.AwaitLeader("billing", bob)
+			})
+		})
+	}
+}

@@ -194,7 +194,15 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			}
 			s.judgeShards(2, 0, false)
 		}},
-		"late effect":                  {ruleExclusive, func(s staged) { old, next := s.succession(); next.write(); old.write() }},
+		"late effect": {ruleExclusive, func(s staged) { old, next := s.succession(); next.write(); old.write() }},
+		"no margin after the evictions of others": {ruleExclusive, func(s staged) {
+			ctx, end := context.WithCancelCause(context.Background())
+			end(client.ErrLeaseLapsed)
+			s.evictions = []*eviction{{scope: "x", lastFence: 1}, {scope: "y", lastFence: 3}, {member: s.b.member, lastFence: 3}}
+			old := s.a.enter(ctx, client.Token{Scope: "x", Fence: 2})
+			s.lead(s.b, "x", 3).write()
+			old.useMargin()
+		}},
 		"leader beside one that stops": {ruleExclusive, func(s staged) { s.lead(s.a, "x", 1).told = 0; s.lead(s.b, "x", 2) }},
 		"second function":              {ruleOneCall, func(s staged) { s.lead(s.a, "x", 1); s.lead(s.a, "x", 2) }},
 		"no grace":                     {ruleOrderly, func(s staged) { s.lead(s.a, "x", 1).windDown(s.a.r) }},

@@ -25,6 +25,7 @@ type history struct {
 	tenures      map[string][]*tenure // by scope, in the order of their starts
 	campaigns    []*campaign
 	cordons      []cordon
+	evictions    []*eviction
 	calls        []*jobCall
 	wrongClocks  []*wrongClock
 	changes      int                       // commands of operators, and functions that ended by themselves
@@ -111,6 +112,12 @@ type cordon struct {
 	span
 	scope string
 	by    *proc
+}
+
+// An eviction is an operator's command with a time limit, for a scope or for all scopes of a member.
+type eviction struct {
+	scope, member string
+	lastFence     uint64 // later leaderships began after the command
 }
 
 // A jobCall is one call of RunJob or Lock, or one start of mesh run.

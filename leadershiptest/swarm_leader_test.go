@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -48,13 +49,24 @@ func (t *tenure) work(d time.Duration) bool {
 	return false
 }
 
-// useMargin completes the write that was in progress when the lease was about to lapse.
+// useMargin completes the write that was in progress when the lease was about to lapse. An eviction leaves no time for that.
 func (t *tenure) useMargin() {
 	if errors.Is(context.Cause(t.ctx), client.ErrLeaseLapsed) {
-		if time.Sleep(min(t.by.ttl/11, t.by.grace/2)); !t.by.hasSlept.Load() {
+		if time.Sleep(min(t.by.ttl/11, t.by.grace/2)); !t.by.hasSlept.Load() && !t.evicted() {
 			t.write()
 		}
 	}
+}
+
+// evicted reports whether an operator has set a time limit for the leadership, and the SDK says that the leadership is over.
+func (t *tenure) evicted() (limited bool) {
+	w := t.by.w
+	w.with(func() {
+		limited = slices.ContainsFunc(w.evictions, func(e *eviction) bool {
+			return (e.scope == t.scope || e.member == t.by.member) && t.fence <= e.lastFence
+		})
+	})
+	return limited && client.Leading(t.ctx) != nil
 }
 
 // windDown takes the time that a function needs to stop, and has effects for as long as it leads.

@@ -3,6 +3,7 @@ package leadershiptest
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -153,13 +154,22 @@ func (g *game) impatiently(command func()) {
 // bounded makes an operator's call with a time limit. If the call is accepted, the limit is a deadline
 // for each leadership that it applies to. applies is given the scope before and after the call.
 func (g *game) bounded(d deadline, within *durationpb.Duration, applies func(before, after registry.ScopeStatus) bool, call func(ctx context.Context, id string) error) {
+	e := &eviction{scope: d.scope, member: d.drained, lastFence: math.MaxUint64}
 	if within != nil {
+		g.with(func() { g.evictions = append(g.evictions, e) })
 		d.within = within.AsDuration()
 		d.command += fmt.Sprint(" --within ", d.within)
 	}
 	before, began := g.snapshot(), g.now()
 	accepted := g.command(d.command, call)
 	after := g.snapshot()
+	g.with(func() {
+		if !accepted {
+			e.lastFence = 0
+		} else if after != nil {
+			e.lastFence = after.lastFence
+		}
+	})
 	if !accepted || within == nil || before == nil || after == nil {
 		return
 	}
@@ -187,7 +197,7 @@ func (g *game) transfer(scope, to string, within *durationpb.Duration) {
 	if s := g.snapshot(); to != "" && (s == nil || s.scopes[scope].Leader.LeaderID == to) {
 		g.drop(func(d deadline) bool { return d.scope == scope && d.soft }) // a transfer to the leader cancels
 	}
-	g.bounded(deadline{command: fmt.Sprintf("transfer %s --to %q", scope, to), soft: true}, within,
+	g.bounded(deadline{scope: scope, command: fmt.Sprintf("transfer %s --to %q", scope, to), soft: true}, within,
 		func(before, _ registry.ScopeStatus) bool {
 			return before.Leader.Scope == scope && before.Leader.LeaderID != to
 		},
@@ -234,7 +244,7 @@ func (g *game) uncordon(member string) {
 }
 
 func (g *game) retire(scope string, within *durationpb.Duration) {
-	g.bounded(deadline{command: "retire " + scope}, within,
+	g.bounded(deadline{scope: scope, command: "retire " + scope}, within,
 		func(before, _ registry.ScopeStatus) bool { return before.Leader.Scope == scope },
 		func(ctx context.Context, id string) error {
 			_, err := g.cluster.Registry().RetireScopes(ctx, &controlpb.RetireScopesRequest{RequestId: id, Scopes: []string{scope}, Within: within})

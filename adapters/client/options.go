@@ -88,7 +88,8 @@ type Options struct {
 	// the loss of a node, the client uses that one. In direct mode, jobs use their default. Margin does not change.
 	RaiseTTL bool
 	// Margin is how long before the end of the lease the contexts of [Client.Run] end, so that work in progress
-	// can stop in time. It must be less than half the TTL. The default is TTL/10.
+	// can stop in time. It must be less than half the TTL. The default is TTL/10. An eviction does not wait for
+	// the margin; see [Withhold].
 	Margin time.Duration
 	// Grace is how long a function of [Client.Run] may take to return after its context has ended. The default is
 	// 30 s.
