@@ -51,6 +51,13 @@ func fewWorkers() Scenario {
 	return s
 }
 
+func absentWorkers() Scenario {
+	s := fewWorkers()
+	s.Name, s.About, s.Members = "absent-workers", "the cluster has outages while workers serve the shards of others that are away", 5
+	s.Faults = []FaultRate{fault("member-pause", 8*sec, 8*sec, 15*sec), fault("all-crash", 8*sec, 0, 0)}
+	return s
+}
+
 func (m *member) capacity() int {
 	if m.index%3 == 2 && !m.w.scenario.CapacityForAll {
 		return 0

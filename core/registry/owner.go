@@ -89,6 +89,17 @@ func (g *Registry) rememberOwner(sc *scope, kind core.EventKind) {
 	}
 }
 
+// ownServedShards makes a worker that is back from an outage the former owner of the shards that it had open, unless their former
+// owner has a session. Soon after a deployment or a lost zone, they would otherwise wait for processes that are gone.
+func (g *Registry) ownServedShards(s *session) {
+	for _, id := range core.SortedKeys(s.leads) {
+		if sc := s.leads[id]; s.reports(sc) && !sc.Opening && len(g.owners[sc.FormerOwner]) == 0 {
+			g.edit(sc)
+			sc.FormerOwner = s.owner
+		}
+	}
+}
+
 // movesBetweenSubstitutes reports whether a shard is being balanced, and neither its leader nor its successor is its former owner.
 func (g *Registry) movesBetweenSubstitutes(sc *scope) bool {
 	reason, to := sc.Ask.GetReason(), g.sessions[core.SessionID(sc.receiver())]

@@ -46,11 +46,15 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	}
 	var kept []*scope
 	if replaced {
+		// After an outage its shards wait for the new session. A copy in direct mode that can append has recovered too.
+		afterOutage := c.AfterOutage || g.state.ClusterId == core.DirectCluster
+		if afterOutage {
+			g.ownServedShards(old)
+		}
 		// Elect successors before the new session exists: a process that was replaced had trouble.
 		// And start no formation in between, although the member briefly has no session.
 		g.end(old, core.EventExpired, core.ReasonReplaced)
-		// After an outage its shards wait for the new session. A copy in direct mode that can append has recovered too.
-		if c.AfterOutage || g.state.ClusterId == core.DirectCluster {
+		if afterOutage {
 			kept = without(g.open, func(sc *scope) bool { return !g.pooled(sc) })
 			g.open = without(g.open, g.pooled)
 		}

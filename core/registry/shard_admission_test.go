@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -228,5 +229,30 @@ func TestSmallSetsAreSpreadOnlyWithinTheirService(t *testing.T) {
 		}
 		s.serve(3)
 		s.wantShares(want)
+	}
+}
+
+func TestAnOutageReturnsTheShardsThatWorkersHaveJustInherited(t *testing.T) {
+	s := serving(t)
+	c := s.worker("c", "reports=1")
+	s.serve(60, 2, 3, c)
+	s.expireSession(2)
+	s.serve(1, 3, c)
+	before, fence := s.shardOwners(), s.g.LastFence()
+	s.worker("b", "reports=1 outage=1 replaces=3")
+	s.worker("c", fmt.Sprint("reports=1 outage=1 replaces=", c))
+	if elections := s.g.LastFence() - fence; !maps.Equal(before, s.shardOwners()) || elections != 24 {
+		t.Errorf("the owners were %v, and after %d elections are %v", before, elections, s.shardOwners())
+	}
+}
+
+func TestAnOutageKeepsTheFormerOwnerOfAShardThatNobodyHasOpened(t *testing.T) {
+	s := serving(t)
+	before := s.shardOwners()
+	s.expireSession(2)
+	s.worker("b", "reports=1 outage=1 replaces=3")
+	s.worker("a", "reports=1 outage=1 replaces=2")
+	if s.pass(0); !maps.Equal(before, s.shardOwners()) {
+		t.Errorf("the owners were %v, and are %v", before, s.shardOwners())
 	}
 }

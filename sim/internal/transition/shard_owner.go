@@ -22,9 +22,17 @@ func (s *Step) checkOwnerKept(had, sc *logpb.Scope) {
 		return
 	}
 	stoodIn := had.FormerOwner != 0 && time.Duration(s.WallNs-had.IssuedWallNs).Abs() < 10*time.Second+time.Duration(x.TtlNs)
+	stoodIn = stoodIn && !s.servedUntilOutage(x, had)
 	if stoodIn && sc.FormerOwner != had.FormerOwner || !stoodIn && !owns(x, sc) {
 		s.Fail(check.FormerOwnerProperty, sc.Spec.Id, "revision %d turns {%v} into {%v}", s.After.Revision, had, sc)
 	}
+}
+
+// servedUntilOutage reports whether the entry resumes a worker that had opened the shard of an absent owner.
+func (s *Step) servedUntilOutage(x *logpb.Session, had *logpb.Scope) bool {
+	c := s.Outcome.Commands[0].GetOpenSession()
+	return c.GetReplaces() == x.Id && (c.AfterOutage || s.After.ClusterId == core.DirectCluster) && reports(x, had) && !had.Opening &&
+		!slices.ContainsFunc(s.Before.Sessions, func(o *logpb.Session) bool { return owns(o, had) })
 }
 
 // checkAbsentOwnerKept checks that a shard remembers its former owner while it is balanced among other processes.
