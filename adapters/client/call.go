@@ -24,16 +24,26 @@ import (
 // A call goes to the node that answered last, and then to the others in turn. If nodes are reachable but cannot
 // serve, Invoke retries until ctx ends. If none is reachable, it returns when it has tried each. A call may arrive
 // twice, so a write must have a request id.
+//
+// If a node refuses the credential of an older connection, Invoke repeats the call on a new one, which presents the current
+// certificate.
 func (c *Client) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
+	var refusal error            // of an old connection; it explains why new handshakes fail
 	for ctx.Err() == nil {
 		address, ok := c.calls.next(ctx, "")
 		if !ok {
 			break
 		}
 		retry, err := c.invokeAt(ctx, address, method, args, reply, options)
-		if !retry {
+		if retry && refusesCredential(err) {
+			if !errors.Is(err, errRenewed) {
+				refusal = err
+			}
+			retry, err = c.invokeAt(ctx, address, method, args, reply, options)
+		}
+		if !retry || status.Code(err) == codes.Unauthenticated {
 			return err
 		}
 		if ctx.Err() != nil && len(failed) > 0 {
@@ -41,13 +51,17 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 		}
 		failed[address] = fmt.Errorf("%s: %w", address, err)
 		if all := inOrder(failed); len(all) >= len(c.nodes.all()) && !slices.ContainsFunc(all, isThere) {
-			return errors.Join(all...)
+			return errors.Join(append([]error{refusal}, all...)...)
 		}
 	}
 	if len(failed) == 0 {
 		return status.FromContextError(ctx.Err()).Err()
 	}
 	return errors.Join(inOrder(failed)...)
+}
+
+func refusesCredential(err error) bool {
+	return status.Code(err) == codes.Unauthenticated || errors.Is(err, errRenewed)
 }
 
 func inOrder(failed map[string]error) (all []error) {
@@ -73,6 +87,9 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	switch after, _ := advice(err); {
 	case status.Code(err) == codes.Canceled:
 		return false, err
+	case conn.mayHaveOldCertificate(err):
+		conn.retire()
+		return true, err
 	case !unanswered(err) && (after == 0 || status.Code(err) != codes.ResourceExhausted):
 		c.reached(conn)
 		conn.delivered()
@@ -147,7 +164,21 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 		return nil, err
 	}
 	context.AfterFunc(stream.Context(), conn.release)
-	return stream, nil
+	return pooledStream{stream, conn}, nil
+}
+
+// pooledStream retires a connection whose certificate is refused, so that the caller's next stream gets a new one.
+type pooledStream struct {
+	grpc.ClientStream
+	conn *connection
+}
+
+func (s pooledStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if s.conn.mayHaveOldCertificate(err) {
+		s.conn.retire()
+	}
+	return err
 }
 
 // isThere reports whether a node that did not answer may do so later: it said so, or is paused.

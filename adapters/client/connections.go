@@ -30,6 +30,7 @@ type connection struct {
 	Conn
 	pool     *connections
 	address  string
+	dialedAt time.Time
 	answered atomic.Bool               // a node has answered on it
 	heardAt  atomic.Pointer[time.Time] // when the latest message arrived
 	users    int                       // guarded by pool.mu
@@ -60,7 +61,7 @@ func (p *connections) use(address string) (*connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		c = &connection{Conn: conn, pool: p, address: address}
+		c = &connection{Conn: conn, pool: p, address: address, dialedAt: time.Now()}
 		p.current[address], p.open[c] = c, struct{}{}
 	}
 	c.users++
@@ -165,6 +166,15 @@ func (c *Client) failed(conn *connection, err error) {
 	if !answered || c.nodes.awaitsRenewal(err) || c.nodes.mayBalance(conn.address) && concernsOneNode(err) {
 		conn.retire()
 	}
+}
+
+// redialAfter limits the handshakes of a caller whose credential stays invalid.
+const redialAfter = time.Second
+
+// mayHaveOldCertificate reports whether err refuses a credential that a new connection may replace. Only a handshake shows
+// which certificate a [Dialer] presents now.
+func (c *connection) mayHaveOldCertificate(err error) bool {
+	return errors.Is(err, errRenewed) || status.Code(err) == codes.Unauthenticated && time.Since(c.dialedAt) >= redialAfter
 }
 
 func isTimeout(err error) bool {
