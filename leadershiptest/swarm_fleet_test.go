@@ -141,13 +141,21 @@ func (f *fleet) restart() {
 	f.w.judgeReturn(before, f.w.placement(), p.knownAs)
 }
 
-// crashLoop adds a worker that dies soon after each start.
+// crashLoop adds a worker that dies soon after each start. Until it has died with shards, it looks healthy and may take a
+// step each second. Its restarts may cost only a first step.
 func (f *fleet) crashLoop() {
+	most := firstStep + firstStep + 2*firstStep
 	for range 3 {
 		p := f.hire(0, "crashing")
 		time.Sleep(within(f.r, 2*time.Second, 3*time.Second))
 		p.crash()
-		f.w.judgePeak(p, mostShards/(fleetSize+1)*3/4)
+		f.w.judgeSteps(p)
+		f.w.judgePeak(p, most)
+		f.w.with(func() {
+			if p.peak > 0 {
+				most = firstStep
+			}
+		})
 		time.Sleep(upTo(f.r, f.w.ttl))
 	}
 	time.Sleep(settles)
@@ -212,6 +220,40 @@ func (h *history) judgePeak(p *proc, most int) {
 			h.breach(ruleNoFlood, p.name, "it has had %d shards at once, and may have %d", p.peak, most)
 		}
 	})
+}
+
+// judgeSteps checks that a worker was never opening more shards than it had opened, apart from its first step.
+func (h *history) judgeSteps(p *proc) {
+	h.with(func() {
+		var own []*tenure
+		for _, tenures := range h.tenures {
+			for _, t := range tenures {
+				if t.by == p {
+					own = append(own, t)
+				}
+			}
+		}
+		for _, t := range own {
+			if opened, pending := progressAt(own, t.from); pending > max(firstStep, opened) {
+				h.breach(ruleNoFlood, p.name, "at %v it was opening %d shards, and had opened %d", t.from, pending, opened)
+				return
+			}
+		}
+	})
+}
+
+// progressAt counts the tenures whose Gained had succeeded by a time, and those that were in Gained then.
+func progressAt(tenures []*tenure, at time.Duration) (opened, pending int) {
+	for _, t := range tenures {
+		switch {
+		case t.from > at:
+		case t.stage != opening && t.opened <= at:
+			opened++
+		case t.to > at:
+			pending++
+		}
+	}
+	return opened, pending
 }
 
 // judgeReturn checks that most shards of one owner, or of all if owner is empty, are the ones that it had before.
