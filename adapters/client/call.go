@@ -30,7 +30,7 @@ import (
 func (c *Client) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
-	var refusal error            // of an old connection; it explains why new handshakes fail
+	refused := false
 	for ctx.Err() == nil {
 		address, ok := c.calls.next(ctx, "")
 		if !ok {
@@ -38,9 +38,7 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 		}
 		retry, err := c.invokeAt(ctx, address, method, args, reply, options)
 		if retry && refusesCredential(err) {
-			if !errors.Is(err, errRenewed) {
-				refusal = err
-			}
+			refused = true
 			retry, err = c.invokeAt(ctx, address, method, args, reply, options)
 		}
 		if !retry || status.Code(err) == codes.Unauthenticated {
@@ -51,7 +49,10 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 		}
 		failed[address] = fmt.Errorf("%s: %w", address, err)
 		if all := inOrder(failed); len(all) >= len(c.nodes.all()) && !slices.ContainsFunc(all, isThere) {
-			return errors.Join(append([]error{refusal}, all...)...)
+			if refusal := c.nodes.refusal.Load(); refusal != nil && (refused || slices.ContainsFunc(all, failsInTLS)) {
+				all = slices.Insert(all, 0, *refusal) // it explains the failed handshakes, and gives the error its code
+			}
+			return errors.Join(all...)
 		}
 	}
 	if len(failed) == 0 {
@@ -63,6 +64,9 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 func refusesCredential(err error) bool {
 	return status.Code(err) == codes.Unauthenticated || errors.Is(err, errRenewed)
 }
+
+// failsInTLS reads the error's text, because gRPC keeps nothing else of a failed handshake.
+func failsInTLS(err error) bool { return strings.Contains(err.Error(), "tls: ") }
 
 func inOrder(failed map[string]error) (all []error) {
 	for _, address := range slices.Sorted(maps.Keys(failed)) {
@@ -88,7 +92,7 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	case status.Code(err) == codes.Canceled:
 		return false, err
 	case conn.mayHaveOldCertificate(err):
-		conn.retire()
+		c.retireRefused(conn, err)
 		return true, err
 	case !unanswered(err) && (after == 0 || status.Code(err) != codes.ResourceExhausted):
 		c.reached(conn)
@@ -164,19 +168,20 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 		return nil, err
 	}
 	context.AfterFunc(stream.Context(), conn.release)
-	return pooledStream{stream, conn}, nil
+	return pooledStream{stream, c, conn}, nil
 }
 
 // pooledStream retires a connection whose certificate is refused, so that the caller's next stream gets a new one.
 type pooledStream struct {
 	grpc.ClientStream
-	conn *connection
+	client *Client
+	conn   *connection
 }
 
 func (s pooledStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if s.conn.mayHaveOldCertificate(err) {
-		s.conn.retire()
+		s.client.retireRefused(s.conn, err)
 	}
 	return err
 }

@@ -135,8 +135,15 @@ func TestRotationThatIsLateCostsFewHandshakes(t *testing.T) {
 func TestRotationThatWasMissedIsReported(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		r := &rotation{checksHandshakes: true}
-		if err := declare(t.Context(), r.connect(t, r.dial), "a"); status.Code(err) != codes.Unauthenticated {
-			t.Errorf("the failed handshake hides the node's refusal: %v", err)
+		c := r.connect(t, r.dial)
+		for call := range 3 {
+			if err := declare(t.Context(), c, "a"); status.Code(err) != codes.Unauthenticated {
+				t.Errorf("in call %d, the failed handshake hides the node's refusal: %v", call, err)
+			}
+		}
+		r.current.Add(1)
+		if err := declare(t.Context(), c, "a"); err != nil {
+			t.Errorf("after the renewal: %v", err)
 		}
 	})
 }

@@ -122,6 +122,7 @@ func (p *connections) close() error {
 
 // reached records that a node has answered on conn.
 func (c *Client) reached(conn *connection) {
+	c.nodes.refusal.Store(nil)
 	if !conn.answered.Swap(true) {
 		c.nodes.noteAnswer(conn.address)
 	}
@@ -175,6 +176,16 @@ const redialAfter = time.Second
 // which certificate a [Dialer] presents now.
 func (c *connection) mayHaveOldCertificate(err error) bool {
 	return errors.Is(err, errRenewed) || status.Code(err) == codes.Unauthenticated && time.Since(c.dialedAt) >= redialAfter
+}
+
+// retireRefused retires a connection that may have an old certificate, and keeps the refusal for the calls that cannot connect.
+func (c *Client) retireRefused(conn *connection, err error) {
+	conn.retire()
+	if errors.Is(err, errRenewed) {
+		c.nodes.refusal.Store(nil)
+	} else {
+		c.nodes.refusal.Store(&err)
+	}
 }
 
 func isTimeout(err error) bool {

@@ -10,7 +10,8 @@ import (
 
 // nodes holds what a client knows about the addresses of the cluster.
 type nodes struct {
-	accepted atomic.Bool // a node has accepted the client's credential
+	accepted atomic.Bool           // a node has accepted the client's credential
+	refusal  atomic.Pointer[error] // of the credential, if no node has answered since
 
 	only       bool     // addresses that nodes announce are not called
 	configured []string // Options.Endpoints
