@@ -2,6 +2,7 @@ package leadershiptest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/route"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -31,6 +33,8 @@ const (
 	firstStep = 2
 	// badFor is how long a bad release runs. With pauses from 4 s on, its second half has room for two tries.
 	badFor = 70 * time.Second
+	// lostInFlight takes the place of a pod's name for the calls that [release.diedDuring] excuses.
+	lostInFlight = "(lost in flight)"
 )
 
 var (
@@ -51,6 +55,7 @@ type release struct {
 	starts        int
 	tried         map[string]bool // the shards that bad pods were given, with the fence of the last healthy leader
 	calls, failed int
+	firstLives    []*proc // of the pods that die soon; nothing tells them from healthy processes until they die
 }
 
 // A pod restarts its process until it is stopped.
@@ -125,11 +130,15 @@ func (s *release) startPod(name string, defect feature) *pod {
 	started := &pod{name, stop, make(chan struct{})}
 	w.running.Go(func() {
 		defer close(started.exited)
-		for ; ctx.Err() == nil; pause(ctx, upTo(r, 2*w.ttl)) {
+		for first := true; ctx.Err() == nil; pause(ctx, upTo(r, 2*w.ttl)) {
 			var machine string
 			w.with(func() { s.starts++; machine = numbered(name, s.starts) })
 			p := w.newProc(ctx, r, workerID, machine)
 			p.knownAs = name
+			if first && defect == diesSoon {
+				w.with(func() { s.firstLives = append(s.firstLives, p) })
+			}
+			first = false
 			p.start(0, func(p *proc) { s.work(p, defect) })
 			if <-p.ctx.Done(); !p.dead.Load() {
 				<-p.exited
@@ -221,10 +230,33 @@ func (s *release) operate(c *client.Client, healthy *pod) int {
 	return 1
 }
 
-// callAll calls each shard of a set once, and counts the answers by pod. The empty name counts the calls that failed.
+// A lastAttempt records where and when one call was last sent.
+type lastAttempt struct {
+	web
+	to string
+	at time.Duration
+}
+
+func (a *lastAttempt) RoundTrip(r *http.Request) (*http.Response, error) {
+	a.to, a.at = r.URL.Hostname(), a.from.w.now()
+	return a.web.RoundTrip(r)
+}
+
+// diedDuring reports whether one of firstLives died within the round trip of an attempt to call it. Such a process earns shards
+// until it dies, and the router must not repeat a call that may have taken effect.
+func (s *release) diedDuring(a *lastAttempt) (died bool) {
+	s.w.with(func() {
+		died = slices.ContainsFunc(s.firstLives, func(p *proc) bool {
+			return p.name == a.to && p.dead.Load() && a.at <= p.diedAt && p.diedAt <= a.at+s.caller.roundTrip
+		})
+	})
+	return died
+}
+
+// callAll calls each shard of a set once, and counts the answers by pod. The empty name counts the calls that failed,
+// apart from those under lostInFlight.
 func (s *release) callAll(name string) map[string]int {
 	set, answers, called := s.sets[name], map[string]int{}, map[int]bool{}
-	transport := set.Transport(keyOf, web{s.caller})
 	ctx, cancel := context.WithTimeout(s.w.ctx, core.DefaultMaxElectionWindow)
 	defer cancel()
 	var calls sync.WaitGroup
@@ -233,9 +265,13 @@ func (s *release) callAll(name string) map[string]int {
 			called[shard] = true
 			calls.Go(func() {
 				var by string
+				last := &lastAttempt{web: web{s.caller}}
+				transport := set.Transport(keyOf, last)
 				if a, err := transport.RoundTrip(must(http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://owner/%s?key=%d", name, key), nil))); err == nil {
 					by = a.Header.Get("Server")
 					a.Body.Close()
+				} else if errors.Is(err, route.ErrReplaced) && s.diedDuring(last) {
+					by = lostInFlight
 				}
 				s.w.with(func() { answers[by]++ })
 			})
@@ -253,8 +289,11 @@ func (s *release) whileCalling(mayFail int, f func()) {
 		rounds.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, time.Second) {
 				rounds.Go(func() {
-					failed := s.callAll(name)[""]
-					s.w.with(func() { s.calls, s.failed = s.calls+count, s.failed+failed; s.w.judgeAnswers(name, failed, mayFail) })
+					answers := s.callAll(name)
+					s.w.with(func() {
+						s.calls, s.failed = s.calls+count, s.failed+answers[""]+answers[lostInFlight]
+						s.w.judgeAnswers(name, answers[""], mayFail)
+					})
 				})
 			}
 		})
