@@ -96,7 +96,7 @@ type bin struct {
 	opening  bool
 	failing  bool
 	unproven bool
-	heldBack bool // by the cluster
+	heldBack string // why the cluster holds it back, if it does
 }
 
 func (b *bin) level() float64 { return b.load / b.weight }
@@ -129,7 +129,7 @@ func emptyBins(l Loads) (workers []*bin, byName map[string]*bin) {
 			if w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room); slow(p) || p.HeldBack != "" {
 				w.room = 0
 			}
-			w.heldBack, w.unproven = p.HeldBack != "", p.Unproven
+			w.heldBack, w.unproven = p.HeldBack, p.Unproven
 		}
 	}
 	sum := 0.0
@@ -174,14 +174,26 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		case s.Held:
 		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
 			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
-		case w == nil, w.heldBack && s.Opening: // the cluster knows best what to do about a shard that is not being opened
+		case w == nil, w.heldBack != "" && s.Opening: // the cluster knows best what to do about a shard that is not being opened
 		case s.Load > 0:
 			w.shards = append(w.shards, it)
 		case s.assignee() == s.Worker: // a new coordinator may not know the load yet
 			kept[it.number] = s.Worker
 		}
 	}
+	keepRetries(l, items, byName, kept)
 	return workers, mean
+}
+
+// keepRetries keeps the smallest assignment of each failing worker that has no failed shard because its retry has begun.
+// The workers are listed before the shards, and perhaps by another clock, so such a worker can still appear held back.
+func keepRetries(l Loads, items []item, byName map[string]*bin, kept map[int]string) {
+	for _, it := range items {
+		s := l.Shards[it.number]
+		if w := byName[s.Worker]; w != nil && w.heldBack == "failing" && !w.failing && s.Opening && !s.Held && s.assignee() == w.name {
+			kept[it.number], w.failing = w.name, true
+		}
+	}
 }
 
 // improve relieves the busiest worker that can be relieved and is more than limit above the idlest. It reports whether

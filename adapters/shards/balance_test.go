@@ -119,6 +119,8 @@ func TestBalanceAssignsOnlyLoadedShardsOfKnownWorkers(t *testing.T) {
 func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
 	on := func(worker string, load float64) Shard { return Shard{Worker: worker, Load: load, Assignee: worker} }
 	four := slices.Clip(slices.Repeat([]Shard{on("a", 100)}, 4))
+	moving := func(load float64) Shard { return Shard{Worker: "b", Load: load, Assignee: "b", Opening: true} }
+	heldBack := func(why string) Process { return Process{Process: client.Process{HeldBack: why}} }
 	for name, tt := range map[string]struct {
 		shards []Shard
 		b      Process
@@ -139,6 +141,11 @@ func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
 			Process{}, nil},
 		"a worker that failed and serves": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}, Shard{Worker: "b", Load: 1}),
 			Process{}, map[int]string{5: "b"}},
+		"a retry that has just begun":   {append(four, moving(1)), heldBack("failing"), nil},
+		"two moves to a failing worker": {append(four, moving(9), moving(1)), heldBack("failing"), map[int]string{4: ""}},
+		"a move to a stalled worker":    {append(four, moving(1)), heldBack("stalled"), map[int]string{4: ""}},
+		"a move beside a failed shard": {append(four, moving(1), Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}),
+			heldBack("failing"), map[int]string{4: ""}},
 	} {
 		tt.b.Name = "b"
 		if got := Balance(Loads{Workers: []string{"a", "b"}, Shards: tt.shards, Processes: []Process{tt.b}}); !maps.Equal(got, tt.want) {
