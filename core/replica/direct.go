@@ -26,6 +26,10 @@ func (r *Replica) beginStewardship() {
 	r.scheduleDrains()
 }
 
+// doubtsClock reports whether this replica may be a steward only because its wall clock is ahead. It must then move nothing,
+// because pauses, holds and deadlines would all seem to be over.
+func (r *Replica) doubtsClock() bool { return r.direct != nil && r.direct.StewardLooksDead() }
+
 // refuseDirect refuses the commands that direct mode does not support, and sessions beyond its limits.
 func (r *Replica) refuseDirect(c *logpb.Command) error {
 	if r.direct == nil {

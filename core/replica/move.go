@@ -40,7 +40,7 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs
 	}
 	s.at = r.env.Now.Add(every)
 	revision := r.env.Registry.Revision()
-	if s.idleAt == revision && !s.timed {
+	if s.idleAt == revision && !s.timed || r.doubtsClock() {
 		return nil
 	}
 	if s.next == 0 {
@@ -121,7 +121,7 @@ func (r *Replica) insist() {
 	if d.insistAt = core.Never; g.AnyTimed() {
 		d.insistAt = r.env.Now.Add(insistEvery)
 	}
-	if late := g.Overdue(r.env.Wall, core.MaxScopesPerCmd); len(late) > 0 {
+	if late := g.Overdue(r.env.Wall, core.MaxScopesPerCmd); len(late) > 0 && !r.doubtsClock() {
 		r.initiate(&logpb.Command{Kind: &logpb.Command_Insist{Insist: &logpb.Insist{Leaderships: late}}})
 	}
 }

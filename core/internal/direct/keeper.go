@@ -224,3 +224,10 @@ func (k *keeper) ownsOldest() bool {
 	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted && !w.job && !w.stale })
 	return len(responsive) == 0 || k.own[responsive[0]] != nil
 }
+
+// StewardLooksDead reports whether only this copy's wall clock says that the oldest responsive session is dead. That lasts until
+// the session is renewed or marked unresponsive.
+func (l *Log) StewardLooksDead() bool {
+	responsive := core.SortedKeysWhere(l.keeper.watched, func(w *watchedSession) bool { return !w.noted && !w.job })
+	return len(responsive) > 0 && l.keeper.watched[responsive[0]].stale
+}
