@@ -26,7 +26,7 @@ const (
 	childMark  = "RAFTLOG_CHILD_MARK"       // not empty: of a node with an external store
 	// childUpgrade, if not empty, makes the child upgrade the data format and end.
 	childUpgrade = "RAFTLOG_CHILD_UPGRADE"
-	childSteps   = 2_000
+	childSteps   = 2_000 // for each child, so that one that is killed late leaves work for the next
 )
 
 func TestMain(m *testing.M) {
@@ -56,7 +56,7 @@ func runChild(dir, limit string) int {
 		return runUpgradeChild(l, boot)
 	}
 	auditAgain(l, boot)
-	for i := storyEnd(boot) + 1; i <= childSteps; i++ {
+	for i := storyEnd(boot) + 1; i <= storyEnd(boot)+childSteps; i++ {
 		if err := l.persistStep(i); err != nil {
 			fmt.Println("failed", i, err)
 			reportShut(l, i)

@@ -211,7 +211,8 @@ func runMarkChild(dir string) int {
 		fmt.Println("open", err)
 		return 1
 	}
-	for i := boot.Mark.GetIndex()/3 + 1; i <= childSteps; i++ {
+	end := boot.Mark.GetIndex() / 3
+	for i := end + 1; i <= end+childSteps; i++ {
 		if err := l.Persist(log.Batch{Mark: markAt(i)}); err != nil {
 			fmt.Println("failed", i, err)
 			return 1
