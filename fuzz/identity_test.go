@@ -51,6 +51,7 @@ func FuzzCertificateIdentity(f *testing.F) {
 		f.Add(uri, "somebody")
 	}
 	f.Add("spiffe://demo/client/read", "line\nbreak \u202e")
+	f.Add("0", strings.Repeat(".", 1900))
 	f.Add("", "operator")
 	f.Add("0", "operator")                      // a name that is no SPIFFE id: the subject counts
 	f.Add("spiffe://demo/node/n-1", "operator") // one that is: it does not

@@ -1,8 +1,8 @@
 package access
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +15,8 @@ const (
 	maxName = core.MaxActor - len("issuer//") - maxIssuerName
 	// maxLongName is the longest subject of an issuer's certificate. The audit trail has its beginning and a digest.
 	maxLongName = 2 << 10
+	// maxQuotedName is the longest name that a refusal repeats, with its escapes. Only a certificate's subject can be longer.
+	maxQuotedName = 1 << 10
 )
 
 // identity is what a verified credential proves.
@@ -55,7 +57,11 @@ func (id identity) entry() string {
 	if len(id.name) > maxLongName || !isLiteral(id.name) && strings.Contains(id.name, wildcard) {
 		return ""
 	}
-	match := fmt.Sprintf("match: %q", id.name)
+	quoted := strconv.Quote(id.name)
+	if len(quoted) > maxQuotedName {
+		quoted = strconv.Quote(subjectPrefix + "SUBJECT")
+	}
+	match := "match: " + quoted
 	if id.from == "" {
 		return match
 	}

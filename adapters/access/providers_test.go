@@ -130,6 +130,35 @@ func TestCertificatesAsCompaniesIssueThem(t *testing.T) {
 	}
 }
 
+func TestRefusalsOfLongSubjectsAreShortAndHaveARemedy(t *testing.T) {
+	c := newCompany(t)
+	for _, letter := range []string{"x", `\`, `"`, "é", "\n"} {
+		for length := 1; ; length += 41 {
+			leaf := selfSigned(t, &x509.Certificate{Subject: pkix.Name{CommonName: strings.Repeat(letter, length)}})
+			match, err := MatchOf(leaf)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(match) > maxLongName {
+				break
+			}
+			evidence := Evidence{TLS: &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{leaf, c.mesh}}}}
+			c.Entries = reads("mesh", "subject:CN=other")
+			_, unknown := newAuthenticator(t, c.Options).Authenticate(t.Context(), evidence)
+			c.Entries = reads("mesh", match)
+			reader, err := newAuthenticator(t, c.Options).Authenticate(t.Context(), evidence)
+			if err != nil {
+				t.Fatalf("%d times %q, with a grant: %v", length, letter, err)
+			}
+			for _, err := range []error{unknown, reader.MayAdmin(), reader.MayBeMember()} {
+				if text := fmt.Sprint(err); len(text) > 2<<10 || !strings.Contains(text, `add {from: mesh, match: "subject:`) {
+					t.Fatalf("%d times %q: a refusal of %d bytes: %.300s", length, letter, len(text), text)
+				}
+			}
+		}
+	}
+}
+
 func TestWidePatternsAndMergedMembersGetAWarning(t *testing.T) {
 	for match, wide := range map[string]bool{
 		"sub:*": true, "sub:repo:*:ref:refs/heads/main": true, "sub:repo:*/app:ref:*": true, "sub:repo:acme/*:ref:*": false,
