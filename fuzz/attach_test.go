@@ -100,6 +100,7 @@ func FuzzEvent(f *testing.F) {
 	f.Add(marshal(f, &controlpb.LeadershipEvent{Kind: 99}))
 	f.Add(marshal(f, &controlpb.LeadershipEvent{Kind: controlpb.LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_CORDONED, LeaderId: "m", Subject: "s", Why: "w"}))
 	f.Add(marshal(f, &controlpb.LeadershipEvent{Kind: 2, Token: &controlpb.LeadershipToken{Term: -1}}))
+	f.Add(marshal(f, &controlpb.LeadershipEvent{Kind: 2, OccurredAt: withLongUnknownField(&timestamppb.Timestamp{Nanos: -1})}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p := &controlpb.LeadershipEvent{}
 		if proto.Unmarshal(data, p) != nil {

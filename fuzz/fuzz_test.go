@@ -14,6 +14,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
@@ -68,6 +69,13 @@ func wantLine(t *testing.T, text string) {
 	if len(text) > maxErrorBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		t.Fatalf("%d bytes that are unfit for a log: %.200q", len(text), text)
 	}
+}
+
+// withLongUnknownField gives m a field that is not in its schema and is too long to print in an error.
+func withLongUnknownField[M proto.Message](m M) M {
+	tag := protowire.AppendTag(nil, 1000, protowire.BytesType)
+	m.ProtoReflect().SetUnknown(protowire.AppendString(tag, strings.Repeat("a", maxErrorBytes)))
+	return m
 }
 
 func marshal(t testing.TB, m proto.Message) []byte {

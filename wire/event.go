@@ -99,8 +99,9 @@ func fromTimestamp(field string, p *timestamppb.Timestamp) (time.Time, error) {
 	if p == nil {
 		return time.Time{}, nil
 	}
-	if err := p.CheckValid(); err != nil {
-		return time.Time{}, core.Invalid(field, "%v", err)
+	if !p.IsValid() {
+		known := &timestamppb.Timestamp{Seconds: p.Seconds, Nanos: p.Nanos} // CheckValid would print unknown fields in full
+		return time.Time{}, core.Invalid(field, "%v", known.CheckValid())
 	}
 	return p.AsTime(), nil
 }

@@ -140,8 +140,9 @@ func durationOf(field string, d *durationpb.Duration, absent time.Duration) (tim
 	if d == nil {
 		return absent, nil
 	}
-	if err := d.CheckValid(); err != nil {
-		return 0, core.Invalid(field, "%v", err)
+	if !d.IsValid() {
+		known := &durationpb.Duration{Seconds: d.Seconds, Nanos: d.Nanos} // CheckValid would print unknown fields in full
+		return 0, core.Invalid(field, "%v", known.CheckValid())
 	}
 	return d.AsDuration(), nil
 }
