@@ -54,6 +54,7 @@ func FuzzAuthorityHeaders(f *testing.F) {
 	f.Add("", "", "", "", "a 9 2 m", uint8(0), true)
 	f.Add("a", "10", "", "", "a 9 2 m", uint8(0), true)
 	f.Add("", "", "", "", strings.Repeat("t", 5000), uint8(0), true)
+	f.Add("", "", "", "m", "a 9 2 "+strings.Repeat("n", 3000), uint8(0), true)
 	f.Fuzz(func(t *testing.T, scope, number, term, leader, token string, twice uint8, verified bool) {
 		var verifier fence.Verifier
 		if verified {
@@ -88,6 +89,20 @@ func FuzzAuthorityHeaders(f *testing.F) {
 			t.Fatalf("admitted: %+v", a)
 		}
 	})
+}
+
+func TestALongScopeInARequestIsNotEchoed(t *testing.T) {
+	request := httptest.NewRequest(http.MethodPost, "/"+strings.Repeat("b", maxErrorBytes), nil)
+	request.Header.Set(fence.ScopeHeader, "a")
+	request.Header.Set(fence.FenceHeader, "7")
+	scope := func(r *http.Request) (string, error) { return r.URL.Path[1:], nil }
+	response := httptest.NewRecorder()
+	resource(t, nil).Handler(http.NotFoundHandler(), scope).ServeHTTP(response, request)
+	var p fence.Problem
+	if err := json.Unmarshal(response.Body.Bytes(), &p); err != nil || !strings.Contains(p.Detail, "may not act on") {
+		t.Fatalf("%d with %s: %v", response.Code, response.Body, err)
+	}
+	wantLine(t, p.Detail)
 }
 
 // signedInClear takes "scope fence term leader" for a signed token.

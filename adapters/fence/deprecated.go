@@ -107,7 +107,7 @@ type ScopeError struct {
 }
 
 func (e *ScopeError) Error() string {
-	return fmt.Sprintf("a leader of %q may not act on %q", e.Scope, e.Want)
+	return fmt.Sprintf("a leader of %q may not act on %q", e.Scope, clip(e.Want))
 }
 
 // typedError is a *core.Error together with the deprecated type that means the same.

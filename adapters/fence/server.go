@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 )
 
 // Rule says how a gRPC method is guarded. The zero Rule admits the leader of any scope.
@@ -151,11 +152,19 @@ func (g *Guard) authenticate(ctx context.Context, values func(header string) []s
 	said, meant := a.headers(), signed.headers()
 	for _, h := range headers {
 		if said[h] != "" && said[h] != meant[h] {
-			err := fmt.Errorf("the header says %q, but the signed token says %q", said[h], meant[h])
+			err := fmt.Errorf("the header says %q, but the signed token says %q", said[h], clip(meant[h]))
 			return Authority{}, refuse(&TokenError{Why: err}, h, "%v", err)
 		}
 	}
 	return signed, nil
+}
+
+// clip shortens unchecked text for an error. It keeps every valid id whole, because two ids may differ only at the end.
+func clip(text string) string {
+	if len(text) > core.MaxScopeID {
+		return printable.Brief(text)
+	}
+	return text
 }
 
 // check refuses a request that acts on another scope than the authority's.
