@@ -139,7 +139,7 @@ func CompleteSpec(spec *logpb.ScopeSpec) error {
 	}
 	if implied != KindCustom && spec.Kind != implied {
 		// Access can be granted by kind, so these scopes must not be declared under another one.
-		return Invalid("kind", "%q for scope %q, which is of kind %s", spec.Kind, spec.Id, implied)
+		return Invalid("kind", "%.64q for scope %q, which is of kind %s", spec.Kind, spec.Id, implied)
 	}
 	if implied == KindShard {
 		labels := make(map[string]string, len(spec.Labels)+2)

@@ -1,6 +1,7 @@
 package fuzz_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,7 @@ func FuzzRequestToCommand(f *testing.F) {
 	}
 	f.Add(uint8(0), marshal(f, &controlpb.OpenSessionRequest{Ttl: &durationpb.Duration{Seconds: -1, Nanos: 1}}))
 	f.Add(uint8(5), marshal(f, &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{}, {Failover: 99}}}))
+	f.Add(uint8(5), marshal(f, &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: "shard/x/1", Kind: strings.Repeat("k", 3000)}}}))
 	f.Add(uint8(0), marshal(f, &controlpb.OpenSessionRequest{Ttl: withLongUnknownField(&durationpb.Duration{Seconds: -1, Nanos: 1})}))
 	f.Fuzz(func(t *testing.T, which uint8, data []byte) {
 		kind := kinds[int(which)%len(kinds)]

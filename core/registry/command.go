@@ -279,7 +279,7 @@ func validateTransfer(t *logpb.Transfer) error {
 		return core.Invalid("toProcess", "cannot be combined with a session; name only one")
 	}
 	if t.Reason != core.AskTransfer && t.Reason != core.AskRebalance {
-		return core.Invalid("reason", "%q; want %q or %q", t.Reason, core.AskTransfer, core.AskRebalance)
+		return core.Invalid("reason", "%.64q; want %q or %q", t.Reason, core.AskTransfer, core.AskRebalance)
 	}
 	return core.ParseScopeID(t.Scope)
 }
