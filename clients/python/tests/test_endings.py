@@ -96,13 +96,14 @@ class EndingsTest(SharingCase):
             if verb == "take":
                 named.append(body["sessions"])
                 if len(named) == 1:
-                    shared.state.session.until = 0
+                    shared.state.session.until = other._holder.state.session.until = 0  # each call has a copy of the deadline
                     raise Unavailable
             return answer
 
-        with self.assertLogs("leadership"), self.lock("/other") as other, intercepting(lapse):
+        with self.assertLogs("leadership") as logs, self.lock("/other") as other, intercepting(lapse):
             (shared,) = other._holder.pool.sessions.values()
             self.assertEqual(leadership.once(self.scope, "k", lambda lease: lease.attempt, attempts=1, **self.options), (True, 1))
+            until(lambda: any("lost the lease" in line for line in logs.output), "the lock's warning")
         self.assertEqual(named[:2], [[shared.id], []])
 
     @unittest.skipUnless(DIRECT, "it concerns a job's long lease")
