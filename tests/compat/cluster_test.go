@@ -36,12 +36,13 @@ const longLeases = "leaseDuration: 30s\nmaxElectionWindow: 1m\n"
 // A cluster is a set of nodes, each of which can run the leaderd of any source.
 type cluster struct {
 	*harness.Cluster
-	t        *testing.T
-	dir      string
-	local    *localcluster.Cluster
-	admin    *http.Client
-	member   *http.Client // has the certificate that the cluster file gives to members
-	settings localcluster.Settings
+	t           *testing.T
+	dir         string
+	local       *localcluster.Cluster
+	admin       *http.Client
+	member      *http.Client // has the certificate that the cluster file gives to members
+	settings    localcluster.Settings
+	stepOutputs map[string]string // what each step of one program's job scenarios printed
 
 	// A registry in direct mode has no nodes. It has only t, dir and these fields.
 	store     string        // its URL

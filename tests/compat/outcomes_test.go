@@ -29,7 +29,8 @@ type behaviour struct {
 	DefaultTTL int64 `json:"DefaultTTLMs"`
 	WarnsOfTTL bool  `json:",omitempty"` // with default settings
 
-	output string // with default settings; it is shown on failure, and not recorded
+	output      string            // with default settings; it is shown on failure, and not recorded
+	stepOutputs map[string]string // shown for the steps whose outcome has changed
 }
 
 // An observation is what the programs of one source did on one store.
@@ -147,6 +148,7 @@ func (c *cluster) observeProgram(p caller, b *behaviour) {
 	}
 	if p.source.hasJobs() {
 		maps.Copy(b.Outcomes, c.jobScenarios(p))
+		b.stepOutputs = c.stepOutputs
 	}
 }
 
@@ -217,8 +219,10 @@ func TestOutcomes(t *testing.T) {
 			}
 			recorded := recordedOutcomes(t, r, store)
 			changes := changedOutcomes(recorded, seen[r], "old program")
+			logChangedSteps(t, recorded, seen[r], r)
 			// A file that a user has copied is never rebuilt.
 			maps.DeleteFunc(recorded.Programs, func(l language, _ *behaviour) bool { return !today.speaks(l) })
+			logChangedSteps(t, recorded, seen[today], today)
 			report(t, r, checkOutcomes, append(changes, changedOutcomes(recorded, seen[today], "rebuilt program")...))
 		}
 		if t.Failed() {
@@ -229,6 +233,19 @@ func TestOutcomes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// logChangedSteps logs what the programs of s printed in the steps whose outcomes differ from the recorded ones.
+func logChangedSteps(t *testing.T, recorded, seen observation, s *source) {
+	t.Helper()
+	for l, was := range recorded.Programs {
+		is := seen.Programs[l]
+		for step, before := range was.Outcomes {
+			if output, ran := is.stepOutputs[step]; ran && is.Outcomes[step] != before {
+				t.Logf("in %s, %s printed:\n%s", step, caller{source: s, language: l}, output)
+			}
+		}
+	}
 }
 
 // changedOutcomes describes the differences from a release. A default TTL may change, but not from safe to unsafe.

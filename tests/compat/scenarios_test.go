@@ -121,6 +121,7 @@ func (c *cluster) jobOutcomes(scenario, scope string, steps map[string]*call) ou
 	all, successes := outcomes{}, 0
 	for step, process := range steps {
 		outcome := process.jobOutcome()
+		c.stepOutputs[scenario+"/"+step] = process.said()
 		if all[scenario+"/"+step] = outcome; outcome == succeeded {
 			successes++
 		}
@@ -188,6 +189,7 @@ func (c *cluster) retry(p caller, command, key string) outcomes {
 // jobScenarios runs every scenario with jobs.
 func (c *cluster) jobScenarios(p caller) outcomes {
 	c.t.Helper()
+	c.stepOutputs = map[string]string{}
 	all := c.overrun(p)
 	maps.Copy(all, c.retry(p, "once", "v42"))
 	maps.Copy(all, c.retry(p, "once-per", strconv.Itoa(int(century/time.Second))))
