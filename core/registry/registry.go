@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 8
+const ProtocolVersion uint32 = 9
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.

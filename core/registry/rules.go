@@ -144,5 +144,14 @@ const (
 	viewsAfterJumps rule = version8
 )
 
+// version9 is the protocol of release 0.8.
+const version9 = 9
+
+// The rules of protocol 9.
+const (
+	// placementPolicy lets package placement decide who may take a pooled shard.
+	placementPolicy rule = version9
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }
