@@ -92,7 +92,7 @@ test-short: ## Test the core and the simulator (one minute)
 test-race: ## Test adapters/, internal/, tests/direct and a few swarm seeds under the race detector; needs a C compiler
 	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 45m $(RACED)
 	go test $(TEST_FLAGS) -race -short -cpu 1 -timeout 45m -skip '$(TOO_LONG_TO_RACE)' ./tests/direct
-	LEADERSHIP_TEST_SEED=0..2 go test $(TEST_FLAGS) -race -cpu 1 -timeout 45m -run '^TestSwarm$$' -skip 'TestSwarm/(routing|rush|fleet|mesh|operators|bystanders)' ./leadershiptest
+	LEADERSHIP_TEST_SEED=0..2 go test $(TEST_FLAGS) -race -cpu 1 -timeout 45m -run '^TestSwarm$$' -skip 'TestSwarm/(routing|rush|fleet|mesh|operators|bystanders)' ./tests/swarm
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
@@ -123,7 +123,7 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
-	go test $(TEST_FLAGS) -timeout 90m -run 'TestSwarm|TestAScopeThatDoesNotFit' ./leadershiptest
+	go test $(TEST_FLAGS) -timeout 90m -run 'TestSwarm|TestAScopeThatDoesNotFit' ./tests/swarm ./leadershiptest
 
 .PHONY: coverage-floors
 coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverage of each file of core

@@ -49,7 +49,7 @@ func TestTheGateRunsEveryTest(t *testing.T) {
 			}
 		}
 	}
-	for dir, least := range map[string]int{"tests/direct": 10, "leadershiptest": 1} {
+	for dir, least := range map[string]int{"tests/direct": 10, "tests/swarm": 1} {
 		if raced[dir] < least {
 			t.Errorf("both scripts run %d tests of %s under the race detector, want at least %d", raced[dir], dir, least)
 		}

@@ -37,7 +37,7 @@ var layers = []layer{
 		"internal/legacy/format2", "internal/legacy/leases", "internal/legacy/oldlayout", "internal/legacy/views"}},
 	{"adapters", []string{"adapters", "internal/service"}},
 	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess", "internal/meshrun"}},
-	{"tools", []string{"internal/tool", "internal/legacy/format1", "internal/legacy/migrate"}},
+	{"tools", []string{"internal/tool", "internal/testcluster", "internal/legacy/format1", "internal/legacy/migrate"}},
 }
 
 // confined lists the directories that may import less than their layer, with all that they may import of this module.

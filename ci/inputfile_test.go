@@ -33,7 +33,7 @@ var rawReaders = map[string]string{
 	"internal/base/inputfile/":          "it is the reader",
 	"internal/node/nodeconfig/place.go": "the note that leaderd migrate wrote",
 	"internal/witness/kernel_linux.go":  "/proc",
-	"leadershiptest/":                   "certificates that it issued in memory",
+	"internal/testcluster/":             "certificates that it issued in memory",
 	"sim/plants/":                       "source code, byte for byte",
 	"tests/":                            "what tests wrote",
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -24,18 +25,18 @@ import (
 func (c *Cluster) checkAdmitted(what, path, bearer string, want bool) {
 	c.t.Helper()
 	transport := c.Transport("caller")
-	transport.TLSClientConfig = c.clientTLS(pair(c.authority.IssueMember("caller")))
+	transport.TLSClientConfig = c.inner.ClientTLS(testcluster.Certificate(c.inner.Authority.IssueMember("caller")))
 	transport.TLSClientConfig.Certificates = nil
 	defer transport.CloseIdleConnections()
 	wantStatus := http.StatusUnauthorized
 	if want {
 		wantStatus = http.StatusOK
 	}
-	for _, n := range c.nodes {
-		if err := n.node.WaitReady(c.t.Context()); err != nil {
+	for _, n := range c.inner.Nodes {
+		if err := n.Node.WaitReady(c.t.Context()); err != nil {
 			c.t.Fatal(err)
 		}
-		request := must(http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+n.config.Listeners.HTTP+path, nil))
+		request := must(http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+n.Config.Listeners.HTTP+path, nil))
 		if bearer != "" {
 			request.Header.Set("Authorization", "Bearer "+bearer)
 		}
@@ -76,7 +77,7 @@ func TestBearerTokensNeedTheConfiguredIssuerAndAudience(t *testing.T) {
 		})
 		c.checkAdmitted("a valid token", "/control/leaders", token("login", "registry"), true)
 		c.checkAdmitted("another issuer", "/control/leaders", token("other", "registry"), false)
-		c.checkAdmitted("the default audience", "/control/leaders", token("login", clusterID), false)
+		c.checkAdmitted("the default audience", "/control/leaders", token("login", testcluster.ID), false)
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 const balancerAddress = "balancer:7412"
@@ -29,10 +30,10 @@ func (c *Cluster) balancer() {
 			if err != nil {
 				return
 			}
-			if c.between("balancer", c.nodes[turn%len(c.nodes)].Name) != nil {
+			if c.inner.Blocked("balancer", c.inner.Nodes[turn%len(c.inner.Nodes)].Name) != nil {
 				turn++
 			}
-			go c.forward(caller, c.nodes[turn%len(c.nodes)].address())
+			go c.forward(caller, c.inner.Nodes[turn%len(c.inner.Nodes)].Address())
 		}
 	}()
 }
@@ -53,10 +54,10 @@ func (c *Cluster) forward(caller net.Conn, address string) {
 // memberBehindBalancer returns a member for which a firewall drops all traffic to the nodes' own addresses.
 func (c *Cluster) memberBehindBalancer(t *testing.T, id string) *client.Client {
 	t.Helper()
-	proof := c.clientTLS(pair(c.authority.IssueMember(id)))
+	proof := c.inner.ClientTLS(testcluster.Certificate(c.inner.Authority.IssueMember(id)))
 	proof.InsecureSkipVerify = true // the nodes' certificates do not name the balancer
 	m, err := client.New(client.Options{
-		Endpoints: []string{balancerAddress}, MemberID: id, Clock: &clock{}, Logger: c.logger,
+		Endpoints: []string{balancerAddress}, MemberID: id, Clock: &testcluster.Clock{}, Logger: c.inner.Logger,
 		Dial: func(endpoint string) (client.Conn, error) {
 			return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(credentials.NewTLS(proof)),
 				grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
@@ -94,8 +95,8 @@ func TestLeadersBehindABalancerSurviveTheLossOfANode(t *testing.T) {
 			<-elected
 			time.Sleep(70 * time.Millisecond) // the renewals fall at different moments
 		}
-		eachNode := func(fault string, lose, restore func(*machine)) {
-			for _, m := range c.nodes {
+		eachNode := func(fault string, lose, restore func(*testcluster.Machine)) {
+			for _, m := range c.inner.Nodes {
 				lose(m)
 				time.Sleep(3 * time.Second)
 				restore(m)
@@ -105,11 +106,11 @@ func TestLeadersBehindABalancerSurviveTheLossOfANode(t *testing.T) {
 				t.Errorf("%s: %d leaderships ended", fault, n)
 			}
 		}
-		stop := func(m *machine) { _ = m.node.Close() }
-		eachNode("orderly stop", stop, (*machine).start)
+		stop := func(m *testcluster.Machine) { _ = m.Node.Close() }
+		eachNode("orderly stop", stop, (*testcluster.Machine).Start)
 		time.Sleep(45 * time.Second) // within a minute, the members learn the nodes' own addresses
-		eachNode("orderly stop, addresses known", stop, (*machine).start)
-		eachNode("power failure", func(m *machine) { powerOff([]*machine{m}) }, (*machine).start)
-		eachNode("partition", func(m *machine) { c.Cut(m.Name) }, func(m *machine) { c.Heal(m.Name) })
+		eachNode("orderly stop, addresses known", stop, (*testcluster.Machine).Start)
+		eachNode("power failure", func(m *testcluster.Machine) { testcluster.PowerOff([]*testcluster.Machine{m}) }, (*testcluster.Machine).Start)
+		eachNode("partition", func(m *testcluster.Machine) { c.Cut(m.Name) }, func(m *testcluster.Machine) { c.Heal(m.Name) })
 	})
 }

@@ -44,7 +44,7 @@ func TestABusyMemberIsThrottledAndEndsNoLease(t *testing.T) {
 			t.Error("another member's election had to wait")
 		}
 		callers.Wait()
-		if n := served.Load(); n < rate*4/5 || n > int64(len(c.nodes))*(rate+burst) {
+		if n := served.Load(); n < rate*4/5 || n > int64(len(c.inner.Nodes))*(rate+burst) {
 			t.Errorf("%d requests were served in a second, with a limit of %d on each node", n, rate)
 		}
 		if lost := busy.Stats().LeasesLost + quiet.Stats().LeasesLost; lost > 0 {

@@ -25,7 +25,7 @@ func TestClosingAStartingClientLeavesNoLeader(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * latency)
-			c.nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) {
+			c.inner.Nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) {
 				if s, _ := g.Scope(scope); s.Led {
 					t.Errorf("a client leads although it was closed %v after its start", after)
 				}

@@ -21,7 +21,7 @@ func TestOnlyTheEmbeddingProcessLeadsAsItsNode(t *testing.T) {
 		c := Start(t, Options{})
 		scopes := []client.Scope{{ID: "billing"}}
 		work := func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil }
-		alice, embedded := c.Member(client.Options{MemberID: "alice"}), c.nodes[0].node
+		alice, embedded := c.Member(client.Options{MemberID: "alice"}), c.inner.Nodes[0].Node
 		go func() { _ = alice.Run(t.Context(), scopes, work) }()
 		c.AwaitLeader("billing", alice)
 		go func() { _ = embedded.Run(t.Context(), scopes, work) }()
@@ -76,7 +76,7 @@ func TestStoppedIsTheLastLineOfANode(t *testing.T) {
 		var out slowLog
 		c := Start(t, Options{Logger: slog.New(unlockedHandler{out: &out})})
 		c.Restart("node-1") // a node reports its readiness a second after its start
-		n := c.nodes[0].node
+		n := c.inner.Nodes[0].Node
 		if err := errors.Join(n.WaitReady(t.Context()), n.Close()); err != nil {
 			t.Fatal(err)
 		}

@@ -9,14 +9,15 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 // grantOnly reloads every node with a configuration that lets members lead just one scope.
 func (c *Cluster) grantOnly(scope string) {
-	members := access.Entry{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: scope}}}
-	for _, n := range c.nodes {
-		n.config.Access.Grants = []access.Entry{members}
-		if err := n.node.Reload(&n.config); err != nil {
+	members := access.Entry{Match: "spiffe://" + testcluster.ID + "/member/*", Grants: []access.Grant{{ID: scope}}}
+	for _, n := range c.inner.Nodes {
+		n.Config.Access.Grants = []access.Entry{members}
+		if err := n.Node.Reload(&n.Config); err != nil {
 			c.t.Fatal(err)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 // LimitSessions reloads the nodes with another limits.sessionsPerMember.
 func (c *Cluster) LimitSessions(limit int) {
-	for _, n := range c.nodes {
-		n.config.Limits.SessionsPerMember = limit
-		if err := n.node.Reload(&n.config); err != nil {
+	for _, n := range c.inner.Nodes {
+		n.Config.Limits.SessionsPerMember = limit
+		if err := n.Node.Reload(&n.Config); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -43,7 +43,7 @@ func TestAServiceOf500CopiesNeedsNoSetting(t *testing.T) {
 				campaignFor(t, wave[i], "billing")
 			}
 			for _, each := range wave {
-				c.await("a lease", func() bool { return each.Stats().Renewals > 0 })
+				c.inner.Await("a lease", func() bool { return each.Stats().Renewals > 0 })
 			}
 		}
 		if troubles := troublesSeenBy(t, copies[0]); strings.Contains(troubles, "refused") {
@@ -61,7 +61,7 @@ func TestAReachedLimitIsReportedAndRaisedWithoutARestart(t *testing.T) {
 		campaignFor(t, first, "a")
 		c.AwaitLeader("a", first)
 		campaignFor(t, second, "b")
-		c.await("the report", func() bool { return strings.Contains(troublesSeenBy(t, second), trouble) })
+		c.inner.Await("the report", func() bool { return strings.Contains(troublesSeenBy(t, second), trouble) })
 		c.LimitSessions(2)
 		c.AwaitLeader("b", second)
 		if troubles := troublesSeenBy(t, second); strings.Contains(troubles, trouble) {

@@ -12,16 +12,17 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // loadOf adds up the renewals that the nodes report.
 func loadOf(t *testing.T, c *Cluster) (all, late uint32, atRisk bool) {
 	web := c.Transport("reader")
-	web.TLSClientConfig = c.clientTLS(pair(c.authority.IssueMember("reader")))
+	web.TLSClientConfig = c.inner.ClientTLS(testcluster.Certificate(c.inner.Authority.IssueMember("reader")))
 	defer web.CloseIdleConnections()
-	for _, n := range c.nodes {
-		answer, err := web.RoundTrip(must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.config.Listeners.HTTP+"/control/status", nil)))
+	for _, n := range c.inner.Nodes {
+		answer, err := web.RoundTrip(must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.Config.Listeners.HTTP+"/control/status", nil)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +38,7 @@ func loadOf(t *testing.T, c *Cluster) (all, late uint32, atRisk bool) {
 func TestAnOutageCountsAsLateRenewalsButLeavesNoAlarm(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := Start(t, Options{})
-		for _, id := range workerIDs {
+		for _, id := range []string{"alice", "bob", "carol"} {
 			m := c.Member(client.Options{MemberID: id})
 			go func() {
 				_ = m.Run(t.Context(), []client.Scope{{ID: id}}, func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil })
@@ -64,7 +65,7 @@ func TestRepeatedAndWithheldKeepalivesAreNotLate(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := Start(t, Options{})
 		m := controlpb.NewLeadershipMemberServiceClient(c.Member(client.Options{MemberID: "alice"}))
-		must(c.Registry().DeclareScopes(t.Context(), &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: billingScope}}}))
+		must(c.Registry().DeclareScopes(t.Context(), &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: "billing"}}}))
 		opened := must(m.OpenSession(t.Context(), &controlpb.OpenSessionRequest{RequestId: "open", MemberId: "alice", Ttl: durationpb.New(4 * time.Second), Stands: []*controlpb.Wish{{Selector: &controlpb.Selector{}}}}))
 		renew := func(number uint64, acknowledged bool) {
 			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
@@ -76,7 +77,7 @@ func TestRepeatedAndWithheldKeepalivesAreNotLate(t *testing.T) {
 		renew(1, true)
 		renew(1, false)
 		renew(2, true)
-		must(c.Registry().Transfer(t.Context(), &controlpb.TransferRequest{Within: durationpb.New(0), RequestId: "evict", Scope: billingScope}))
+		must(c.Registry().Transfer(t.Context(), &controlpb.TransferRequest{Within: durationpb.New(0), RequestId: "evict", Scope: "billing"}))
 		renew(3, false)
 		if all, late, _ := loadOf(t, c); all != 2 || late > 0 {
 			t.Errorf("%d of %d renewals are late, want 0 of 2", late, all)

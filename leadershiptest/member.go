@@ -1,15 +1,11 @@
 package leadershiptest
 
 import (
-	"cmp"
-	"crypto/tls"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 // Member returns an SDK client on a machine named o.MemberID. The client may lead and assign any scope, and is closed with
@@ -19,39 +15,18 @@ func (c *Cluster) Member(o client.Options) *client.Client {
 	if err := core.CheckMemberID("MemberID", o.MemberID); err != nil {
 		c.t.Fatalf("leadershiptest: %v", err)
 	}
-	c.clocks.LoadOrStore(o.MemberID, &clock{})
+	c.clocks.LoadOrStore(o.MemberID, &testcluster.Clock{})
 	o.Clock = c.clockOf(o.MemberID)
-	return c.connect(o.MemberID, pair(c.authority.IssueMember(o.MemberID)), o)
+	return c.inner.Connect(o.MemberID, testcluster.Certificate(c.inner.Authority.IssueMember(o.MemberID)), o)
 }
 
-func (c *Cluster) connect(machine string, cert tls.Certificate, o client.Options) *client.Client {
-	c.t.Helper()
-	proof := credentials.NewTLS(c.clientTLS(cert))
-	o.Dial = func(endpoint string) (client.Conn, error) {
-		return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(proof), c.DialOption(machine))
-	}
-	o.Cluster, o.Endpoints, o.UnsignedTokens, o.Logger = clusterID, nil, true, cmp.Or(o.Logger, c.logger.With("member", machine))
-	if o.Labels == nil {
-		o.Labels = map[string]string{} // host and pid would differ from run to run
-	}
-	for _, n := range c.nodes {
-		o.Endpoints = append(o.Endpoints, n.address())
-	}
-	m, err := client.New(o)
-	if err != nil {
-		c.t.Fatalf("leadershiptest: %v", err)
-	}
-	c.t.Cleanup(func() { _ = m.Close() }) // it may be cut off
-	return m
-}
-
-func (c *Cluster) clockOf(member string) *clock {
+func (c *Cluster) clockOf(member string) *testcluster.Clock {
 	c.t.Helper()
 	found, ok := c.clocks.Load(member)
 	if !ok {
 		c.t.Fatalf("leadershiptest: unknown member %q; create it with Cluster.Member first", member)
 	}
-	return found.(*clock)
+	return found.(*testcluster.Clock)
 }
 
 // Pause simulates a frozen process until [Cluster.Resume]. It cuts the member off and stops its lease clock, so

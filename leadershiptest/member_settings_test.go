@@ -20,14 +20,14 @@ func TestRenewalLeadTimeMakesANodeRenewEarlier(t *testing.T) {
 			c.Enabled, c.Scopes = true, []config.Scope{{ID: core.GlobalControl}}
 		})
 		remaining := func() (left time.Duration) {
-			for _, n := range c.nodes {
+			for _, n := range c.inner.Nodes {
 				if now, held := n.Host().Held(); len(held) > 0 {
 					left = held[0].Until.Sub(now)
 				}
 			}
 			return left
 		}
-		c.await("a node that leads", func() bool { return remaining() > 0 })
+		c.inner.Await("a node that leads", func() bool { return remaining() > 0 })
 		for range 50 {
 			time.Sleep(100 * time.Millisecond)
 			if left := remaining(); left < lead-500*time.Millisecond {

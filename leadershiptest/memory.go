@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -41,7 +42,7 @@ func (m *Memory) Member(o client.Options) *client.Client {
 
 func (m *Memory) start(o client.Options) *client.Client {
 	m.t.Helper()
-	o.Clock, o.Witness, o.Logger = &clock{}, client.NoWitness, cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Clock, o.Witness, o.Logger = &testcluster.Clock{}, client.NoWitness, cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c, err := direct.Start(m.t.Context(), direct.Options{Store: "memory", Open: m.store.Link(0).Open, Member: o})
 	if err != nil {
 		m.t.Fatalf("leadershiptest: %v", err)
@@ -54,7 +55,7 @@ func (m *Memory) start(o client.Options) *client.Client {
 // the member may be elected again. It fails the test if the scope has no leader.
 func (m *Memory) EndLease(scope string) {
 	m.t.Helper()
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), testcluster.Patience)
 	defer cancel()
 	request := &controlpb.TransferRequest{RequestId: rand.Text(), Scope: scope, Within: durationpb.New(0)}
 	if _, err := controlpb.NewLeadershipRegistryServiceClient(m.operator).Transfer(ctx, request); err != nil {

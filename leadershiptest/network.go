@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -13,12 +12,7 @@ import (
 
 // Network connects the machines of one test. A machine is identified by the host part of an address.
 type Network struct {
-	links   *virtual.Network
-	latency time.Duration
-}
-
-func newNetwork(latency time.Duration) *Network {
-	return &Network{links: virtual.NewNetwork(latency), latency: latency}
+	links *virtual.Network
 }
 
 // Cut blocks all traffic to and from a machine until [Network.Heal]. Connections stay open and their data arrives
@@ -44,8 +38,3 @@ func (n *Network) Transport(from string) *http.Transport { return n.links.Transp
 
 // DialOption makes a gRPC client connect from the machine from.
 func (n *Network) DialOption(from string) grpc.DialOption { return n.links.DialOption(from) }
-
-func (n *Network) end() { n.links.Close() }
-
-// between returns nil if one machine reaches another.
-func (n *Network) between(from, to string) <-chan struct{} { return n.links.Blocked(from, to) }

@@ -12,16 +12,18 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 // The member of a node knows that its lease ended while the machine was suspended: at once when
 // it is asked, and soon by itself, although nothing is due for seconds.
 func TestANodeThatWakesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock, lost, held := &clock{}, make(chan time.Time, 2), make(chan bool, 1) // in the end, both scopes are lost
+		clock, lost, held := &testcluster.Clock{}, make(chan time.Time, 2), make(chan bool, 1) // in the end, both scopes are lost
 		var h *host.Host
-		h = must(host.New(host.Options{Log: &life{disk: &disk{}}, Clock: clock,
-			Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: clusterID, HeartbeatInterval: 2 * time.Second,
+		disk, _ := new(testcluster.Disk).Open()
+		h = must(host.New(host.Options{Log: disk, Clock: clock,
+			Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: testcluster.ID, HeartbeatInterval: 2 * time.Second,
 				ElectionTimeout: 6 * time.Second, MaxElectionWindow: 20 * time.Second},
 			Member: &lease.MemberConfig{MemberID: "node-1", TTL: 10 * time.Second}, Stands: []host.Stand{{Selector: &logpb.Selector{}}},
 			OnMember: func(c lease.MemberChange) {

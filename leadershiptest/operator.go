@@ -4,34 +4,30 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"testing/synctest"
-	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// patience bounds every wait, in virtual time.
-const patience = 5 * time.Minute
-
 // Registry returns an administrator's API client, which can declare, retire, cordon, drain, evict and read.
 func (c *Cluster) Registry() controlpb.LeadershipRegistryServiceClient {
-	return controlpb.NewLeadershipRegistryServiceClient(c.operator)
+	return c.inner.Registry()
 }
 
 // ScopeCordons returns an administrator's client of the calls that cordon scopes.
 func (c *Cluster) ScopeCordons() controlpb.LeadershipScopeCordonServiceClient {
-	return controlpb.NewLeadershipScopeCordonServiceClient(c.operator)
+	return controlpb.NewLeadershipScopeCordonServiceClient(c.inner.Operator)
 }
 
 // Transfer waits until a member campaigns for a scope, asks the leader to hand the scope over to it, and then
 // waits like [Cluster.AwaitLeader]. A transfer names a member id, so give each client its own.
 func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), testcluster.Patience)
 	defer cancel()
-	c.await(fmt.Sprintf("%s to have a leader, and %s to stand for it", scope, to.MemberID()), func() bool {
+	c.inner.Await(fmt.Sprintf("%s to have a leader, and %s to stand for it", scope, to.MemberID()), func() bool {
 		_, err := c.Registry().Transfer(ctx, &controlpb.TransferRequest{RequestId: rand.Text(), Scope: scope, ToMember: to.MemberID()})
 		return err == nil
 	})
@@ -42,7 +38,7 @@ func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 // test after five virtual minutes.
 func (c *Cluster) AwaitLeader(scope string, member *client.Client) (t client.Token) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("%s to lead %s", member.MemberID(), scope), func() (leads bool) {
+	c.inner.Await(fmt.Sprintf("%s to lead %s", member.MemberID(), scope), func() (leads bool) {
 		t, leads = member.Holds(scope)
 		return leads
 	})
@@ -52,24 +48,11 @@ func (c *Cluster) AwaitLeader(scope string, member *client.Client) (t client.Tok
 // Guard returns a guard for a resource that starts now. A guard refuses stale fencing tokens.
 func (c *Cluster) Guard() *fence.Guard {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), testcluster.Patience)
 	defer cancel()
 	g, err := fence.New(ctx, fence.Options{Registry: c.Registry()})
 	if err != nil {
 		c.t.Fatalf("leadershiptest: %v", err)
 	}
 	return g
-}
-
-func (c *Cluster) await(what string, met func() bool) {
-	c.t.Helper()
-	for began := time.Now(); !met(); time.Sleep(time.Millisecond + time.Since(began)/100) {
-		if time.Since(began) > patience {
-			if machines := c.links.Interrupted(); len(machines) > 0 {
-				what += fmt.Sprintf(", with %q cut off or muted", machines)
-			}
-			c.t.Fatalf("leadershiptest: waited %v for %s; set Options.Logger to see what happened", patience, what)
-		}
-	}
-	synctest.Wait()
 }

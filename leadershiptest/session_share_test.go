@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -52,10 +53,10 @@ func TestNoMemberFillsTheSessionTable(t *testing.T) {
 
 // fillSessions asks all nodes for large sessions at once, and returns how many the member gets.
 func (c *Cluster) fillSessions(member string, count int, standsLater bool) int32 {
-	proof := grpc.WithTransportCredentials(credentials.NewTLS(c.clientTLS(pair(c.authority.IssueMember(member)))))
+	proof := grpc.WithTransportCredentials(credentials.NewTLS(c.inner.ClientTLS(testcluster.Certificate(c.inner.Authority.IssueMember(member)))))
 	var nodes []controlpb.LeadershipMemberServiceClient
 	for i := range 15 { // a connection carries 100 calls
-		conn := must(grpc.NewClient("passthrough:///"+c.nodes[i%3].address(), proof, c.DialOption(member)))
+		conn := must(grpc.NewClient("passthrough:///"+c.inner.Nodes[i%3].Address(), proof, c.DialOption(member)))
 		defer conn.Close()
 		nodes = append(nodes, controlpb.NewLeadershipMemberServiceClient(conn))
 	}

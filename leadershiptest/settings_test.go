@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 // These tests give three nodes a setting that safety depends on, and fail if the nodes ignore it.
@@ -21,11 +22,11 @@ import (
 func startConfigured(t *testing.T, edit func(*config.Config)) *Cluster {
 	t.Helper()
 	c := Start(t, Options{})
-	for _, n := range c.nodes {
-		edit(&n.config)
+	for _, n := range c.inner.Nodes {
+		edit(&n.Config)
 	}
 	c.Restart("node-1", "node-2", "node-3")
-	c.await("a registrar", func() bool { return c.Registrar() != "" })
+	c.inner.Await("a registrar", func() bool { return c.Registrar() != "" })
 	return c
 }
 
@@ -106,7 +107,7 @@ func TestClockDriftShortensTheLeaseOfAnSDKMember(t *testing.T) {
 func TestLeaseDurationAndClockDriftBoundTheLeaseOfAnEmbeddingProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startConfigured(t, withWideDrift)
-		embedded := c.nodes[1].node.Client()
+		embedded := c.inner.Nodes[1].Node.Client()
 		campaignFor(t, embedded, "billing")
 		c.AwaitLeader("billing", embedded)
 		checkLongestLease(t, "the embedding process", remainingLease(embedded))
@@ -120,12 +121,12 @@ func TestLeaseDurationAndClockDriftBoundTheLeaseOfANode(t *testing.T) {
 			c.Enabled, c.Scopes = c.NodeID == "node-2", []config.Scope{{ID: core.GlobalControl}}
 		})
 		remaining := func() time.Duration {
-			if now, held := c.nodes[1].Host().Held(); len(held) > 0 {
+			if now, held := c.inner.Nodes[1].Host().Held(); len(held) > 0 {
 				return held[0].Until.Sub(now)
 			}
 			return 0
 		}
-		c.await("node-2 to lead", func() bool { return remaining() > 0 })
+		c.inner.Await("node-2 to lead", func() bool { return remaining() > 0 })
 		checkLongestLease(t, "node-2", remaining)
 	})
 }
@@ -143,10 +144,10 @@ func TestFailoverModeReachesEveryNode(t *testing.T) {
 			"job-1": false, "job-lease1": false, "job-fast1": true,
 			"shard/ns/1": false, "shard/nslease/1": false, "shard/nsfast/1": true,
 		}
-		for _, n := range c.nodes {
+		for _, n := range c.inner.Nodes {
 			for id, want := range fast {
 				var s registry.ScopeStatus
-				c.await(fmt.Sprintf("%s to know %s", n.Name, id), func() (declared bool) {
+				c.inner.Await(fmt.Sprintf("%s to know %s", n.Name, id), func() (declared bool) {
 					n.Host().View(func(g *registry.Registry, _ replica.Status) { s, declared = g.Scope(id) })
 					return declared
 				})
@@ -163,15 +164,15 @@ func TestJoinKeepsEmptyNodesFromBootstrapping(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := Start(t, Options{})
-			powerOff(c.nodes)
-			for _, n := range c.nodes {
-				n.config.Join, n.disk = join, disk{syncs: time.Millisecond}
+			testcluster.PowerOff(c.inner.Nodes)
+			for _, n := range c.inner.Nodes {
+				n.Config.Join, n.Disk = join, testcluster.Disk{SyncTime: time.Millisecond}
 			}
-			for _, n := range c.nodes {
-				n.start()
+			for _, n := range c.inner.Nodes {
+				n.Start()
 			}
 			if !join {
-				c.await("a registrar", func() bool { return c.Registrar() != "" })
+				c.inner.Await("a registrar", func() bool { return c.Registrar() != "" })
 				return
 			}
 			time.Sleep(10 * time.Second)

@@ -32,13 +32,13 @@ func TestANewSessionDoesNotListTheShards(t *testing.T) {
 		c, tap := Start(t, Options{}), newCallTap(nil)
 		m := tap.member(c, client.Options{MemberID: "a"})
 		runShards(t, must(shards.Open(t.Context(), m, "orders", 600)))
-		c.await("all shards", func() bool { return len(m.Held()) == 600 })
+		c.inner.Await("all shards", func() bool { return len(m.Held()) == 600 })
 		must(shards.Open(t.Context(), m, "orders", 600))
 		must(c.Registry().RetireScopes(t.Context(), &controlpb.RetireScopesRequest{Scopes: []string{"shard/orders/0123"}}))
 		c.Cut("a")
 		time.Sleep(10 * time.Second)
 		c.Heal("a")
-		c.await("all shards again", func() bool { return len(m.Held()) == 600 })
+		c.inner.Await("all shards again", func() bool { return len(m.Held()) == 600 })
 		if calls, read := tap.reset(nil); read > 1000 {
 			t.Errorf("the worker read %d bytes in %v", read, calls)
 		}
@@ -56,17 +56,15 @@ func TestAColdStartDeclaresEachShardAtMostOnceForEachNode(t *testing.T) {
 		for _, set := range sets {
 			runShards(t, set)
 		}
-		c.await("all workers", func() (all bool) {
-			c.nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) { all = g.LiveSessions("a") == workers })
+		c.inner.Await("all workers", func() (all bool) {
+			c.inner.Nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) { all = g.LiveSessions("a") == workers })
 			return all
 		})
-		written, d := 0, &c.nodes[0].disk
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		for _, e := range d.boot.Entries {
+		written := 0
+		for _, e := range c.inner.Nodes[0].Disk.Synced().Entries {
 			written += bytes.Count(e.Data, []byte("shardId"))
 		}
-		if t.Logf("%d declarations", written); written < count || written > len(c.nodes)*count+workers {
+		if t.Logf("%d declarations", written); written < count || written > len(c.inner.Nodes)*count+workers {
 			t.Errorf("the log has %d declarations of %d shards", written, count)
 		}
 	})
@@ -149,7 +147,7 @@ func TestShardsOutlastSlowNodes(t *testing.T) {
 			}
 			runShards(t, set)
 			time.Sleep(time.Minute)
-			if calls, _ := tap.reset(nil); calls["SummarizeShards"] > 35*len(c.nodes) {
+			if calls, _ := tap.reset(nil); calls["SummarizeShards"] > 35*len(c.inner.Nodes) {
 				t.Errorf("Run does not back off: %v", calls)
 			}
 			c.AwaitLeader(set.Scope(1), m)

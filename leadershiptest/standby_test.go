@@ -27,7 +27,7 @@ func startStandby(c *Cluster, tap *callTap) (leader, standby *client.Client) {
 	leader = start(client.Options{MemberID: "a", Process: "first", Labels: map[string]string{"host": "h", "pid": "7"}})
 	c.AwaitLeader("job", leader)
 	standby = start(client.Options{MemberID: "a", Process: "second", Labels: map[string]string{"zone": "z"}})
-	c.await("the standby", func() bool { w := standby.Waiting(); return len(w) == 1 && w[0].Obstacle == client.Led })
+	c.inner.Await("the standby", func() bool { w := standby.Waiting(); return len(w) == 1 && w[0].Obstacle == client.Led })
 	return leader, standby
 }
 
@@ -80,7 +80,7 @@ func TestOldAndNewNodesExplainAWaitAlike(t *testing.T) {
 			want(standby, "free", client.Undeclared, "not declared")
 			must(c.Registry().DeclareScopes(ctx, &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: "free"}}}))
 			want(standby, "free", client.Vacant, "no leader")
-			placement := controlpb.NewLeadershipPlacementServiceClient(c.operator)
+			placement := controlpb.NewLeadershipPlacementServiceClient(c.inner.Operator)
 			must(placement.DrainZone(ctx, &controlpb.DrainZoneRequest{Zone: "z"}))
 			want(standby, "free", client.Cordoned, "its zone is drained")
 			want(standby, "job", client.Led, "has led it")

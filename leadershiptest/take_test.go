@@ -34,7 +34,10 @@ func forLocksAndJobs(t *testing.T, test func(*testing.T, *Cluster, func(*client.
 				test(t, startForming(t, Options{}, 3), func(c *client.Client, s client.Scope, f work) error {
 					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 					defer cancel()
-					_, err := task{Job: client.Job{Scope: s, Key: fmt.Sprint(keys.Add(1))}, lock: lock}.callWith(ctx, c, f)
+					if lock {
+						return c.Lock(ctx, s, f)
+					}
+					_, err := c.RunJob(ctx, client.Job{Scope: s, Key: fmt.Sprint(keys.Add(1))}, f)
 					return err
 				})
 			})
@@ -65,7 +68,7 @@ func TestAFreeScopeCostsATakeAndAFinish(t *testing.T) {
 		c := tap.member(cluster, client.Options{MemberID: "web"})
 		commands := func() (n int) {
 			<-time.After(time.Second)
-			cluster.nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) { n = len(g.State().Replies) })
+			cluster.inner.Nodes[0].Host().View(func(g *registry.Registry, _ replica.Status) { n = len(g.State().Replies) })
 			return n
 		}
 		err := call(c, scope, noWork)

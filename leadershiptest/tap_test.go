@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
 // callTap counts the unary calls of members, and can make them fail.
@@ -61,13 +62,13 @@ func (p *callTap) intercept(ctx context.Context, method string, request, reply a
 
 // member is like [Cluster.Member].
 func (p *callTap) member(c *Cluster, o client.Options) *client.Client {
-	proof := credentials.NewTLS(c.clientTLS(pair(c.authority.IssueMember(o.MemberID))))
+	proof := credentials.NewTLS(c.inner.ClientTLS(testcluster.Certificate(c.inner.Authority.IssueMember(o.MemberID))))
 	o.Dial = func(endpoint string) (client.Conn, error) {
 		return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(proof), c.DialOption(o.MemberID), grpc.WithUnaryInterceptor(p.intercept))
 	}
-	o.Cluster, o.UnsignedTokens, o.Logger, o.Clock, o.Witness = clusterID, true, c.logger, &clock{}, client.NoWitness
-	for _, n := range c.nodes {
-		o.Endpoints = append(o.Endpoints, n.address())
+	o.Cluster, o.UnsignedTokens, o.Logger, o.Clock, o.Witness = testcluster.ID, true, c.inner.Logger, &testcluster.Clock{}, client.NoWitness
+	for _, n := range c.inner.Nodes {
+		o.Endpoints = append(o.Endpoints, n.Address())
 	}
 	m := must(client.New(o))
 	c.t.Cleanup(func() { _ = m.Close() })

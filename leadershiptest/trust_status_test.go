@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/internal/trust/issuertest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -22,7 +23,7 @@ import (
 func (c *Cluster) wantTrouble(words string) {
 	c.t.Helper()
 	time.Sleep(5 * time.Second)
-	status := must(controlpb.NewLeadershipMeshServiceClient(c.operator).ReadStatus(c.t.Context(), &controlpb.ReadStatusRequest{}))
+	status := must(controlpb.NewLeadershipMeshServiceClient(c.inner.Operator).ReadStatus(c.t.Context(), &controlpb.ReadStatusRequest{}))
 	status.Nodes = nil
 	got := health.Advisor{OnlyNodes: true}.Judge([]health.View{{Name: status.Node, Status: status}}, time.Now()).Troubles
 	if len(got) != min(len(words), 1) || !strings.Contains(fmt.Sprint(got), words) {
@@ -32,15 +33,15 @@ func (c *Cluster) wantTrouble(words string) {
 
 func TestTheStatusReportsWhatANodeDoesNotEnforce(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		issuer, workloads := issuertest.Start(t, issuertest.Set("k")), must(transport.NewAuthority(clusterID)).CertPEM()
+		issuer, workloads := issuertest.Start(t, issuertest.Set("k")), must(transport.NewAuthority(testcluster.ID)).CertPEM()
 		caFile, keys := filepath.Join(t.TempDir(), "ca.pem"), filepath.Join(t.TempDir(), "keys.json")
-		replaceFile(t, caFile, workloads)
-		replaceFile(t, keys, must(signing.NewKeySet(time.Now()).JSON()))
+		testcluster.ReplaceFile(t, caFile, workloads)
+		testcluster.ReplaceFile(t, keys, must(signing.NewKeySet(time.Now()).JSON()))
 		issuer.Down.Store(true)
 		c := Start(t, Options{})
-		for _, n := range c.nodes {
-			n.config.DataDir, n.config.Tokens.Keys, n.dialIssuer = t.TempDir(), keys, issuer.Dial
-			n.config.Access.Issuers = []access.Issuer{{Name: "mesh", CA: caFile}, {Name: "sso", Issuer: issuertest.URL, JWKSCA: issuer.CAFile}}
+		for _, n := range c.inner.Nodes {
+			n.Config.DataDir, n.Config.Tokens.Keys, n.DialIssuer = t.TempDir(), keys, issuer.Dial
+			n.Config.Access.Issuers = []access.Issuer{{Name: "mesh", CA: caFile}, {Name: "sso", Issuer: issuertest.URL, JWKSCA: issuer.CAFile}}
 		}
 		c.Restart("node-1", "node-2", "node-3")
 		c.wantTrouble("has no keys for access.issuers[sso]")
@@ -50,24 +51,24 @@ func TestTheStatusReportsWhatANodeDoesNotEnforce(t *testing.T) {
 			path, words string
 			content     []byte
 		}{
-			{c.nodes[0].config.TLS.CA, "tls.ca also trusts", slices.Concat(c.authority.CertPEM(), workloads)},
-			{c.nodes[0].config.TLS.CA, "a file of tls", nil},
+			{c.inner.Nodes[0].Config.TLS.CA, "tls.ca also trusts", slices.Concat(c.inner.Authority.CertPEM(), workloads)},
+			{c.inner.Nodes[0].Config.TLS.CA, "a file of tls", nil},
 			{caFile, "a file of access.issuers[mesh]", nil},
 			{issuer.CAFile, "a file of access.issuers[sso]", nil},
 			{keys, "a file of tokens.keys", nil},
 		} {
 			valid := must(os.ReadFile(broken.path))
-			replaceFile(t, broken.path, broken.content)
+			testcluster.ReplaceFile(t, broken.path, broken.content)
 			c.wantTrouble(broken.words)
-			replaceFile(t, broken.path, valid)
+			testcluster.ReplaceFile(t, broken.path, valid)
 			c.wantTrouble("")
 		}
-		for _, n := range c.nodes {
-			_ = n.node.Reload(nil)
+		for _, n := range c.inner.Nodes {
+			_ = n.Node.Reload(nil)
 		}
 		c.wantTrouble("refused its last reload")
-		for _, n := range c.nodes {
-			_ = n.node.Reload(&n.config)
+		for _, n := range c.inner.Nodes {
+			_ = n.Node.Reload(&n.Config)
 		}
 		c.wantTrouble("")
 	})

@@ -1,5 +1,5 @@
 // Package virtual runs tests in the virtual time of [testing/synctest], on a network in memory. Such a test does not
-// depend on the machine's speed, and it spends no real time waiting. Only tests and leadershiptest may use this package.
+// depend on the machine's speed, and it spends no real time waiting. Only tests and test kits may use this package.
 //
 // Virtual time advances only while every goroutine of the test waits for a channel, a timer, a [sync.WaitGroup] or a
 // [sync.Cond]. A test hangs if a goroutine waits for a real socket, or for a mutex whose holder waits for time to pass.
