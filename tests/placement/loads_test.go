@@ -1,0 +1,59 @@
+package placement_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+)
+
+// A loader reads the state of one shard.
+type loader func(ctx context.Context, shard int) error
+
+var (
+	errLoad = errors.New("the shard cannot be loaded")
+	quick   = takes(200 * time.Millisecond)
+)
+
+func takes(d time.Duration) loader {
+	return func(ctx context.Context, _ int) error { return sleep(ctx, d) }
+}
+
+func hangs(ctx context.Context, _ int) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func fails(ctx context.Context, _ int) error {
+	return errors.Join(sleep(ctx, 20*time.Millisecond), errLoad)
+}
+
+// oneInEightTakes picks the large shards among the first 128 at random, so that some workers get none and others several.
+func oneInEightTakes(d time.Duration) loader {
+	order := rand.New(rand.NewPCG(1, 2)).Perm(128)
+	return func(ctx context.Context, shard int) error {
+		if order[shard]%8 == 0 {
+			return sleep(ctx, d)
+		}
+		return quick(ctx, shard)
+	}
+}
+
+// duringFault returns a loader that is broken from [service.beginFault] to [service.endFault], and quick otherwise.
+func (s *service) duringFault(broken loader) loader {
+	return func(ctx context.Context, shard int) error {
+		if s.faulty.Load() {
+			return broken(ctx, shard)
+		}
+		return quick(ctx, shard)
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

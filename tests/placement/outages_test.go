@@ -1,0 +1,62 @@
+package placement_test
+
+import (
+	"context"
+	"time"
+)
+
+// In these situations, the workers are sound, but their database or one shard's data is not. Up to 256 failed shards must each be
+// tried again within five seconds, and more within 30 s. The column "most" has no limit while workers fail.
+var outages = []situation{
+	{name: "database-down", shards: 64, short: true, script: deathDuringOutage,
+		limits: row{retry: 5, served: 5.2}},
+	{name: "database-down-256-direct", shards: 256, direct: true, script: startDuringOutage,
+		limits: row{retry: 5, served: 5.2}},
+	{name: "database-down-512-direct", shards: 512, direct: true, script: startDuringOutage,
+		limits: row{retry: 30, served: 30.2, loads: 18}},
+	{name: "database-down-scale-up", shards: 64, script: scaleUpDuringOutage(false, time.Minute),
+		limits: row{retry: 5, served: 5.2}},
+	{name: "database-down-prepare", shards: 64, script: scaleUpDuringOutage(true, 150*time.Second),
+		limits: row{stuck: 0, even: 60}},
+	{name: "poisoned-shard", shards: 64, short: true, script: poisonedShard,
+		limits: row{retry: 5, served: 5.2, stuck: 1}},
+}
+
+func deathDuringOutage(s *service) {
+	old := s.running(3, program{load: s.duringFault(fails)})
+	s.beginFault()
+	kill(old[0])
+	s.endFault(time.Minute)
+}
+
+func startDuringOutage(s *service) {
+	s.beginFault()
+	s.startAll("new", 2, program{load: s.duringFault(fails)})
+	s.endFault(30 * time.Second)
+}
+
+func scaleUpDuringOutage(prepares bool, outage time.Duration) func(*service) {
+	return func(s *service) {
+		p := program{load: s.duringFault(fails), prepares: prepares}
+		s.running(2, p)
+		s.beginFault()
+		s.startAll("new", 2, p)
+		s.endFault(outage)
+	}
+}
+
+// poisonedShard lets one shard fail at every worker. Meanwhile, a worker dies and is replaced.
+func poisonedShard(s *service) {
+	p := program{load: s.duringFault(func(ctx context.Context, shard int) error {
+		if shard == 7 {
+			return fails(ctx, shard)
+		}
+		return quick(ctx, shard)
+	})}
+	s.beginFault()
+	old := s.startAll("old", 4, p)
+	time.Sleep(established)
+	kill(old[0])
+	s.start("new-0", p)
+	s.endFault(30 * time.Second)
+}

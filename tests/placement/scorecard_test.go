@@ -1,0 +1,47 @@
+// Package placement_test scores the placement of shards in situations that users meet; see README.md.
+//
+// ci/scorecard copies these files into earlier releases, so they may use only what those have too.
+package placement_test
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/omnirelay/leadership/internal/base/virtual"
+)
+
+var (
+	checkLimits = flag.Bool("limits", false, "fail if a figure exceeds its limit")
+	tracing     = flag.Bool("calls", false, "print each start and exit of a worker, and each call of Prepare, Gained and Lost")
+)
+
+// A situation is one row of the scorecard.
+type situation struct {
+	name   string
+	shards int
+	// script is what happens to the service. The columns served_s and even_s count from its return.
+	script func(*service)
+	limits row
+
+	short                        bool // it also runs with -short
+	direct, witness, coordinator bool // the last two need a cluster
+}
+
+func TestScorecard(t *testing.T) {
+	for _, sit := range slices.Concat(healthy, outages, badReleases) {
+		if testing.Short() && !sit.short {
+			continue
+		}
+		virtual.Run(t, sit.name, func(t *testing.T) {
+			figures := play(t, sit)
+			fmt.Printf("row %-28s %v\n", sit.name, figures)
+			for _, c := range columns {
+				if limit, limited := sit.limits[c]; *checkLimits && limited && figures[c] > limit {
+					t.Errorf("%s is %.2f, and the limit is %v", c, figures[c], limit)
+				}
+			}
+		})
+	}
+}
