@@ -149,6 +149,10 @@ fuzz: ## Run every fuzz target for FUZZ_TIME (30s), continuing from earlier runs
 chaos: ## Run the long versions of the store and cluster tests, and power failures, CHAOS_RUNS (10) times
 	LEADERSHIP_CHAOS=1 go test -tags setup,chaos -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
 
+.PHONY: scorecard
+scorecard: ## Compare the placement of shards with releases 0.6 and 0.7; see tests/placement/README.md
+	ci/scorecard
+
 .PHONY: bench bench-quick
 bench: ## Measure leaderd beside etcd (over half an hour; some rows need root); see bench/README.md
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay ./examples/coordinator
