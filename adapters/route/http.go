@@ -107,10 +107,12 @@ func keepBody(r *http.Request) error {
 func (t *transport) send(r *http.Request, to *row) (_ *http.Response, again bool, err error) {
 	ctx, release := to.bound(r.Context())
 	var connecting atomic.Bool
+	trailer := r.Trailer
 	r = r.Clone(httptrace.WithClientTrace(webproxy.ToPeer(ctx, to.Address), &httptrace.ClientTrace{
 		GetConn: func(string) { connecting.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connecting.Store(false) },
 	}))
+	r.Trailer = trailer // its values are set while the body is read, so a copy would miss them
 	r.URL.Host = to.Address
 	r.Header.Set(ScopeHeader, to.Scope)
 	r.Header.Set(FenceHeader, decimal(to.FenceToken))

@@ -1,11 +1,8 @@
 package shards
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 
 	"github.com/omnirelay/leadership/adapters/route"
 )
@@ -25,13 +22,20 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // Handler runs next in the process that owns the request's key, as [Set.Do] does, so callers can send a request to any
 // process. Other processes forward it once through base, or through [http.DefaultTransport] if base is nil. They use
 // TLS if the request arrived over TLS, and answer 502 if forwarding fails, or 503 if the shard is cordoned.
+//
+// The request that next sees has the same host, URL, headers, body and trailers whichever process was called. RemoteAddr, TLS
+// and hop-by-hop headers describe the last connection. A hop therefore puts the caller's address in X-Forwarded-For, unless the
+// request already has that header, X-Forwarded-Host, X-Forwarded-Proto or Forwarded. Any caller can send those, so trust them
+// only behind an ingress that sets them.
+//
+// If key reads the body, it must put an unread copy back.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		shard := s.Of(key(r))
 		timed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			s.meters[shard].add(1)
 			defer s.meters[shard].add(-1)
-			next.ServeHTTP(w, r)
+			next.ServeHTTP(w, asFirstReceived(r))
 		})
 		switch scope := s.Scope(shard); r.Header.Get(route.ScopeHeader) {
 		case scope:
@@ -44,28 +48,4 @@ func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, ne
 			http.Error(w, fmt.Sprintf("%s: the key belongs to %s, one of %d shards", route.ScopeHeader, scope, s.count), http.StatusBadRequest)
 		}
 	})
-}
-
-func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
-	proxy := httputil.ReverseProxy{
-		Transport: to,
-		Rewrite: func(p *httputil.ProxyRequest) {
-			if asked, err := url.ParseRequestURI(r.RequestURI); err == nil {
-				p.Out.URL = asked // as before http.StripPrefix and the like, which the owner has too
-			}
-			if p.Out.URL.Scheme = "http"; r.TLS != nil {
-				p.Out.URL.Scheme = "https"
-			}
-			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
-			p.SetXForwarded()
-		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			code := http.StatusBadGateway
-			if errors.Is(err, route.ErrCordoned) {
-				code = http.StatusServiceUnavailable
-			}
-			http.Error(w, err.Error(), code)
-		},
-	}
-	proxy.ServeHTTP(w, r)
 }

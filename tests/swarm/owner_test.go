@@ -126,11 +126,20 @@ func (o *owner) judgeLinger(t *tenure, cause error) {
 	}
 }
 
+type meantFence struct{}
+
+// keepMeantFence saves the fence that a call names in its context, because Set.Handler hides that header of a forwarded call.
+func keepMeantFence(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(answer, r.WithContext(context.WithValue(r.Context(), meantFence{}, r.Header.Get(route.FenceHeader))))
+	})
+}
+
 // ServeHTTP takes the order that the body names, and answers with the number of its effect.
 func (o *owner) ServeHTTP(answer http.ResponseWriter, r *http.Request) {
 	w, shard := o.w, o.set.Of(keyOf(r))
 	token, _ := client.TokenOf(r.Context())
-	body, meant := string(must(io.ReadAll(r.Body))), r.Header.Get(route.FenceHeader)
+	body, meant := string(must(io.ReadAll(r.Body))), r.Context().Value(meantFence{}).(string)
 	var c *order
 	w.with(func() {
 		if c = w.orders[body]; c == nil || meant != "" && meant != strconv.FormatUint(token.Fence, 10) {

@@ -125,7 +125,7 @@ func (s *shardedService) work(p *proc) {
 		}
 		s.w.running.Go(func() { o.runTimers(s.keysOf(set)) })
 		mux := http.NewServeMux()
-		mux.Handle("/order", set.Handler(keyOf, web{p}, o))
+		mux.Handle("/order", keepMeantFence(set.Handler(keyOf, web{p}, o)))
 		mux.HandleFunc("/load", func(answer http.ResponseWriter, r *http.Request) {
 			if s.w.now() < s.overloadAt || len(c.Held()) <= s.w.shardCount*3/4 || backoff.Sleep(r.Context(), 2*time.Second) {
 				set.LoadHandler().ServeHTTP(answer, r)
