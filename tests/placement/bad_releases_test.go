@@ -78,7 +78,7 @@ func crashLoop(name func(life int) string) func(*service) {
 	return func(s *service) {
 		s.running(3, program{load: quick})
 		for life := range lives {
-			w := s.start(name(life), program{load: quick, bad: true})
+			w := s.start(name(life), program{load: quick, bad: life > 0}) // the first process looks healthy
 			time.Sleep(5 * time.Second)
 			kill(w)
 			time.Sleep(tick)

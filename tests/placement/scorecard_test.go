@@ -6,6 +6,7 @@ package placement_test
 import (
 	"flag"
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 
@@ -30,6 +31,8 @@ type situation struct {
 }
 
 func TestScorecard(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there
 	for _, sit := range slices.Concat(healthy, outages, badReleases) {
 		if testing.Short() && !sit.short {
 			continue
