@@ -25,7 +25,7 @@ type layer struct {
 // layers orders the libraries from the bottom up. A package may import its own layer and those below it.
 var layers = []layer{
 	{"base", []string{"internal/base"}},
-	{"core", []string{"core"}},
+	{"core", []string{"core", "core/internal/placement"}},
 	{"logs", []string{"core/log", "core/internal"}},
 	{"replica", []string{"core/replica"}},
 	{"schemas", []string{"wire", "docs"}},

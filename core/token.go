@@ -77,6 +77,8 @@ type Grant struct {
 	Prepare bool
 	// Opening means that the registry waits for the member's report that it serves the shard.
 	Opening bool
+	// PacedRetry means that the registry decides when the shard is tried again if it cannot be opened, so the member need not back off.
+	PacedRetry bool
 }
 
 // Result is the reply to a command.

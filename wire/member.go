@@ -166,7 +166,7 @@ func SessionViewProto(v *core.View) *controlpb.SessionView {
 	p := &controlpb.SessionView{Session: uint64(v.Session), Revision: v.Revision, Live: v.Live, After: v.After, Position: v.Position, More: v.More}
 	for _, g := range v.Grants {
 		token := TokenOf(g.Token)
-		p.Grants = append(p.Grants, &controlpb.Grant{Token: token.Proto(), HandOver: handOverProto(g.Ask), FastFailover: g.Failover == core.FailoverFast, Prepare: g.Prepare, Opening: g.Opening})
+		p.Grants = append(p.Grants, &controlpb.Grant{Token: token.Proto(), HandOver: handOverProto(g.Ask), FastFailover: g.Failover == core.FailoverFast, Prepare: g.Prepare, Opening: g.Opening, PacedRetry: g.PacedRetry})
 	}
 	return p
 }
@@ -243,7 +243,7 @@ func grantFrom(p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 	if !issued.IsZero() {
 		g.IssuedAtWall = issued.UnixNano()
 	}
-	g.Prepare, g.Opening = p.GetPrepare(), p.GetOpening()
+	g.Prepare, g.Opening, g.PacedRetry = p.GetPrepare(), p.GetOpening(), p.GetPacedRetry()
 	if p.GetFastFailover() {
 		g.Failover = core.FailoverFast
 	}

@@ -25,7 +25,8 @@ import (
 // called again, although other members are elected first. Use [Client.Lock] or [Client.Once] for work that ends.
 // An error from f is logged. If f fails or returns within 0.2 s while its context is live, the process backs off
 // from the scope, for about 0.1 s at first and up to 30 s. The scope is also released if f calls [runtime.Goexit]
-// or panics. Run does not recover from a panic.
+// or panics. Run does not recover from a panic. If f fails before it has called [Opened] for a shard with [Scope.ReportsOpen],
+// the cluster paces the retries instead.
 //
 // After its context has ended, f has [Options.Grace] to return, and during a handover it leads until then. If it
 // takes longer, the scope is released, and this process is not elected for it until f has returned. Only fencing

@@ -133,6 +133,10 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 		delete(r.failures, scope)
 		return 0
 	}
+	if err != nil && !errors.Is(err, errAborted) && r.member.PacedRetry(scope, l.token.Fence) {
+		r.client.logger.Warn("the leader's function failed; releasing the scope", "scope", scope, "fence", l.token.Fence, "error", err)
+		return 0
+	}
 	if lasted > maxRest {
 		delete(r.failures, scope)
 	}

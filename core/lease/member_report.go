@@ -38,6 +38,12 @@ func (m *Member) Opened(now core.Time, scope string, fence uint64) {
 	r.unsent = append(r.unsent, &logpb.Leadership{Scope: scope, Fence: fence})
 }
 
+// PacedRetry reports whether the member leads a shard that it has not opened, and need not back off if it gives that shard up.
+func (m *Member) PacedRetry(scope string, fence uint64) bool {
+	g, held := m.grants.get(scope)
+	return held && g.Fence == fence && g.Opening && g.PacedRetry
+}
+
 func (r *reports) due() core.Time {
 	if len(r.unsent)+len(r.sent) == 0 {
 		return core.Never

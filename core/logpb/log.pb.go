@@ -5279,8 +5279,17 @@ type Session struct {
 	FailedNs int64  `protobuf:"varint,22,opt,name=failed_ns,json=failedNs,proto3" json:"failed_ns,omitempty"`
 	// The longest time that it has taken to open a shard since its latest failure; 0: it has opened none.
 	SlowestOpenNs int64 `protobuf:"varint,23,opt,name=slowest_open_ns,json=slowestOpenNs,proto3" json:"slowest_open_ns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Its process has opened a shard. This field and the following ones are since version 9.
+	HasOpened bool `protobuf:"varint,24,opt,name=has_opened,json=hasOpened,proto3" json:"has_opened,omitempty"`
+	// When it last gave a shard up unopened; 0: it has opened one since.
+	OpenFailedNs int64 `protobuf:"varint,25,opt,name=open_failed_ns,json=openFailedNs,proto3" json:"open_failed_ns,omitempty"`
+	// It was asked to prepare for a shard, and has neither prepared nor opened one since.
+	Unprepared bool `protobuf:"varint,26,opt,name=unprepared,proto3" json:"unprepared,omitempty"`
+	// How often in a row it has failed to prepare for shards, and when it last did.
+	FailedPrepares  uint32 `protobuf:"varint,27,opt,name=failed_prepares,json=failedPrepares,proto3" json:"failed_prepares,omitempty"`
+	PrepareFailedNs int64  `protobuf:"varint,28,opt,name=prepare_failed_ns,json=prepareFailedNs,proto3" json:"prepare_failed_ns,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
@@ -5474,6 +5483,41 @@ func (x *Session) GetSlowestOpenNs() int64 {
 	return 0
 }
 
+func (x *Session) GetHasOpened() bool {
+	if x != nil {
+		return x.HasOpened
+	}
+	return false
+}
+
+func (x *Session) GetOpenFailedNs() int64 {
+	if x != nil {
+		return x.OpenFailedNs
+	}
+	return 0
+}
+
+func (x *Session) GetUnprepared() bool {
+	if x != nil {
+		return x.Unprepared
+	}
+	return false
+}
+
+func (x *Session) GetFailedPrepares() uint32 {
+	if x != nil {
+		return x.FailedPrepares
+	}
+	return 0
+}
+
+func (x *Session) GetPrepareFailedNs() int64 {
+	if x != nil {
+		return x.PrepareFailedNs
+	}
+	return 0
+}
+
 // FailedWorker carries the failures of a process to its next session. Without it a worker that keeps dying would get
 // shards in every life. Since version 8.
 type FailedWorker struct {
@@ -5589,6 +5633,10 @@ type Scope struct {
 	OpenFailed bool `protobuf:"varint,20,opt,name=open_failed,json=openFailed,proto3" json:"open_failed,omitempty"`
 	// From when the wait of a vacant shard for more candidates counts, in Unix nanoseconds; 0: it has not waited.
 	WaitingSinceNs int64 `protobuf:"varint,21,opt,name=waiting_since_ns,json=waitingSinceNs,proto3" json:"waiting_since_ns,omitempty"`
+	// The shard is vacant until its next try, because a load has failed. This field and the next one are since version 9.
+	AwaitsRetry bool `protobuf:"varint,22,opt,name=awaits_retry,json=awaitsRetry,proto3" json:"awaits_retry,omitempty"`
+	// How often it has waited like that since it was last open.
+	Retries uint32 `protobuf:"varint,23,opt,name=retries,proto3" json:"retries,omitempty"`
 	// Set if the id has the form lease/NAMESPACE/NAME. Since version 4.
 	Lease         *Lease `protobuf:"bytes,50,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5768,6 +5816,20 @@ func (x *Scope) GetOpenFailed() bool {
 func (x *Scope) GetWaitingSinceNs() int64 {
 	if x != nil {
 		return x.WaitingSinceNs
+	}
+	return 0
+}
+
+func (x *Scope) GetAwaitsRetry() bool {
+	if x != nil {
+		return x.AwaitsRetry
+	}
+	return false
+}
+
+func (x *Scope) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
 	}
 	return 0
 }
@@ -8142,7 +8204,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\x95\x06\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\xcf\a\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -8168,7 +8230,15 @@ const file_log_proto_rawDesc = "" +
 	"\aresumed\x18\x14 \x01(\bR\aresumed\x12\x1a\n" +
 	"\bfailures\x18\x15 \x01(\rR\bfailures\x12\x1b\n" +
 	"\tfailed_ns\x18\x16 \x01(\x03R\bfailedNs\x12&\n" +
-	"\x0fslowest_open_ns\x18\x17 \x01(\x03R\rslowestOpenNs\x1a9\n" +
+	"\x0fslowest_open_ns\x18\x17 \x01(\x03R\rslowestOpenNs\x12\x1d\n" +
+	"\n" +
+	"has_opened\x18\x18 \x01(\bR\thasOpened\x12$\n" +
+	"\x0eopen_failed_ns\x18\x19 \x01(\x03R\fopenFailedNs\x12\x1e\n" +
+	"\n" +
+	"unprepared\x18\x1a \x01(\bR\n" +
+	"unprepared\x12'\n" +
+	"\x0ffailed_prepares\x18\x1b \x01(\rR\x0efailedPrepares\x12*\n" +
+	"\x11prepare_failed_ns\x18\x1c \x01(\x03R\x0fprepareFailedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x01\n" +
@@ -8177,7 +8247,7 @@ const file_log_proto_rawDesc = "" +
 	"\bended_ns\x18\x02 \x01(\x03R\aendedNs\x12\x1d\n" +
 	"\n" +
 	"if_resumed\x18\x03 \x01(\rR\tifResumed\x12!\n" +
-	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xd7\x06\n" +
+	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\x94\a\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -8203,7 +8273,9 @@ const file_log_proto_rawDesc = "" +
 	"\aopening\x18\x13 \x01(\bR\aopening\x12\x1f\n" +
 	"\vopen_failed\x18\x14 \x01(\bR\n" +
 	"openFailed\x12(\n" +
-	"\x10waiting_since_ns\x18\x15 \x01(\x03R\x0ewaitingSinceNs\x128\n" +
+	"\x10waiting_since_ns\x18\x15 \x01(\x03R\x0ewaitingSinceNs\x12!\n" +
+	"\fawaits_retry\x18\x16 \x01(\bR\vawaitsRetry\x12\x18\n" +
+	"\aretries\x18\x17 \x01(\rR\aretries\x128\n" +
 	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\x89\x02\n" +
 	"\bAssigned\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +

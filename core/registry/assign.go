@@ -266,7 +266,7 @@ func (f *forecast) readyAssignee(sc *scope) *session {
 		return nil
 	}
 	return f.bestAssignee(sc, func(s *session) bool {
-		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc) || sc.receiver() != s.Id && f.g.admit(s, sc, f.wallNs).more <= 0
+		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc) || sc.receiver() != s.Id && !f.g.hasRoom(s, sc, f.wallNs, nil)
 	}).session
 }
 

@@ -88,7 +88,7 @@ func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall in
 	if sc.leader != nil && f.readyAssignee(sc) == nil {
 		switch g.heldBack(best, sc, wallNs) {
 		case ObstacleFailing: // coordinators of every release take this reason for a failure
-			return ObstacleSettling, best.FailedNs + int64(pauseAfter(best.Failures))
+			return ObstacleSettling, wallNs + int64(g.process(best, wallNs).PauseLeft())
 		case ObstacleStalled:
 			return ObstacleStalled, 0
 		}

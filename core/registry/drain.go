@@ -122,18 +122,13 @@ func (g *Registry) drainNext(s *session, after string) {
 	// A successor that could not prepare is asked again early only by an operator.
 	retries := g.command.GetCordon() != nil
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask == nil && sc.Spec.Id > after }) {
-		if len(s.drained) >= limit || g.drainWaits(s.leads[id], g.entry.WallNs) {
+		if len(s.drained) >= limit || g.drainWaits(s.leads[id], g.entry.WallNs, g.heirsBallot) {
 			return
 		}
 		if sc := s.leads[id]; (retries || !sc.awaitsRetry(g.entry.WallNs)) && g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, nil) {
 			return // the registrar asks again
 		}
 	}
-}
-
-// drainWaits reports whether a drain leaves a scope alone until a successor has prepared for others, or has earned it.
-func (g *Registry) drainWaits(sc *scope, wallNs int64) bool {
-	return (g.heirsAreBusy(sc, wallNs) || g.heirsAreOnTrial(sc, wallNs)) && !g.drainsAtOnce(sc.leader)
 }
 
 // drainExamined returns the id up to which a draining session's scopes have been examined, once it
@@ -264,10 +259,10 @@ func (g *Registry) PlanDrainsAt(from int, wallNs int64) (moves []*logpb.Transfer
 	undrained, next := g.examine(from, planWindow, func(sc *scope) bool {
 		return sc.leader != nil && sc.Ask == nil && g.draining(sc.leader) && !sc.awaitsRetry(wallNs) && g.canMove(sc)
 	})
-	room := map[*session]int{}
+	room, heirs := map[*session]int{}, g.forecast(wallNs).ballot()
 	for _, sc := range undrained {
 		// A lease is not renewed while a request is final, so the next ones wait until all are answered.
-		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < g.drainLimit(s) && !g.drainWaits(sc, wallNs) {
+		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < g.drainLimit(s) && !g.drainWaits(sc, wallNs, func() *ballot { return &heirs }) {
 			room[s]++
 			moves = append(moves, &logpb.Transfer{Scope: sc.Spec.Id, Fence: sc.Fence, Reason: core.AskDrain})
 		}

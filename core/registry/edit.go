@@ -20,7 +20,7 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 		Ask: s.Ask, VacantSinceNs: s.VacantSinceNs, Failover: s.Failover, Changed: s.Changed, Rests: s.Rests,
 		DeclaredBy: s.DeclaredBy, Hold: s.Hold, OnDemand: s.OnDemand, Abandoned: s.Abandoned, Lease: s.Lease,
 		Assigned: s.Assigned, FormerOwner: s.FormerOwner, Leaving: s.Leaving,
-		Opening: s.Opening, OpenFailed: s.OpenFailed, WaitingSinceNs: s.WaitingSinceNs,
+		Opening: s.Opening, OpenFailed: s.OpenFailed, WaitingSinceNs: s.WaitingSinceNs, AwaitsRetry: s.AwaitsRetry, Retries: s.Retries,
 	}
 }
 
@@ -38,12 +38,14 @@ func cloneSession(s *logpb.Session) *logpb.Session {
 		Stands: s.Stands, Noted: s.Noted, NotedAgeNs: s.NotedAgeNs, NotedAt: s.NotedAt, Wish: s.Wish, Prepares: s.Prepares, Address: s.Address,
 		Renewals: s.Renewals, Process: s.Process, ResponsiveSinceNs: s.ResponsiveSinceNs, SuspendedAt: s.SuspendedAt,
 		JoinedNs: s.JoinedNs, Resumed: s.Resumed, Failures: s.Failures, FailedNs: s.FailedNs, SlowestOpenNs: s.SlowestOpenNs,
+		HasOpened: s.HasOpened, OpenFailedNs: s.OpenFailedNs, Unprepared: s.Unprepared, FailedPrepares: s.FailedPrepares, PrepareFailedNs: s.PrepareFailedNs,
 	}
 }
 
 func (g *Registry) addScope(sc *scope) {
 	sc.at, sc.cordoned = len(g.state.Scopes), g.state.ScopeCordons[sc.Spec.Id] != nil
 	sc.set = setOf(sc)
+	g.countInSet(sc, 1)
 	g.state.Scopes = append(g.state.Scopes, sc.Scope)
 	g.scopes[sc.Spec.Id] = sc
 	g.trackFast(sc)
@@ -67,6 +69,7 @@ func (g *Registry) removeScope(sc *scope) {
 	g.state.Scopes[sc.at], g.state.Scopes[last] = moved, nil
 	g.state.Scopes = g.state.Scopes[:last]
 	delete(g.scopes, sc.Spec.Id)
+	g.countInSet(sc, -1)
 	g.demand.remove(sc)
 	delete(g.fast, sc.Spec.Id)
 }

@@ -28,7 +28,7 @@ import (
 // cancelled is re-elected; see staysWith.
 //
 // A shard may go to its former owner instead (owner.go), or wait for more candidates (shard_wait.go). It passes over the
-// sessions that have not earned it (shard_admission.go).
+// sessions that package placement skips (shard_election.go).
 //
 // Cordoned sessions are not candidates, nor are those that the log holds to be dead, left or of an
 // unsupported version according to gossip, nor sessions that rest from the scope. A cordoned scope has no
@@ -215,6 +215,7 @@ type ballot struct {
 	handover bool
 	// displaced is the session from which an operator is transferring the scope, or nil.
 	displaced *session
+	roster    roster
 }
 
 // field identifies the stands that a ranking holds, and the set of shards by which it weighs them.
@@ -301,10 +302,19 @@ type choice struct {
 
 // choose holds the election for a scope that is vacant, or whose leader is being replaced.
 func (b *ballot) choose(sc *scope) choice {
-	if sc.cordoned {
+	switch {
+	case sc.cordoned:
 		return choice{}
+	case !b.g.pooled(sc):
+		return b.chooseExcept(sc, nobody)
+	case !b.g.follows(placementPolicy):
+		return b.chooseExcept(sc, b.avoidedFor(sc))
 	}
-	slates, except := b.g.slates.selecting(sc), b.avoidedFor(sc)
+	return b.chooseWorker(sc)
+}
+
+func (b *ballot) chooseExcept(sc *scope, except exclusion) choice {
+	slates := b.g.slates.selecting(sc)
 	best := b.bestForFailover(slates, sc, except)
 	if best.session == nil || !b.g.follows(explainedElections) {
 		return choice{winner: best.session}
@@ -428,8 +438,8 @@ func (g *Registry) named(to successor, sc *scope) *session {
 			return s
 		}
 	}
-	unearned := g.unearned(sc, g.entry.GetWallNs(), func(s *session) bool { return s.MemberId != to.member })
-	return g.bestOf(to.member, sc, unearned).session
+	skipped := g.skipped(sc, func(s *session) bool { return s.MemberId != to.member })
+	return g.bestOf(to.member, sc, skipped).session
 }
 
 // electNamed elects the successor named by a handover, if it can still lead and is responsive.
@@ -441,7 +451,7 @@ func (g *Registry) electNamed(sc *scope, asked *logpb.Ask) bool {
 	if best == nil || best.Noted && g.follows(responsiveSuccessorsOnly) {
 		return false
 	}
-	if best.Id != asked.ToSession && !asked.Named && g.unearned(sc, g.entry.WallNs, nobody)(best) {
+	if g.dropsSuccessor(best, sc, asked) {
 		return false
 	}
 	basis := core.BasisSuccessor
@@ -476,8 +486,8 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	g.vacant.remove(sc)
 	s.leads[sc.Spec.Id] = sc
 	sc.countShard(1)
-	sc.WaitingSinceNs = 0
-	sc.setOpening(s.reports(sc))
+	sc.WaitingSinceNs, sc.AwaitsRetry = 0, false
+	g.setOpening(sc, s.reports(sc))
 	g.countShare(sc, 1)
 	g.markChanged(s, sc)
 	g.countSpread(sc, 1)

@@ -38,6 +38,7 @@ const (
 	ObstacleQueued     Obstacle = "queued"      // the move is about to start, or waits for room among the pending handovers
 
 	ObstacleScopeCordoned Obstacle = "scope-cordoned" // an operator keeps the scope without a leader
+	ObstacleLoading       Obstacle = "loading"        // the leader is opening the shard, and rebalancing lets it finish
 )
 
 // Explanation says how the election rule ranks the candidates of a scope now.
@@ -74,6 +75,8 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 	}
 	if e.Stays = g.whyStays(sc, wallNs); e.Stays == "" && g.reserved(sc) {
 		e.Stays = ObstacleAssigned
+	} else if e.Stays == "" && g.keepsLoading(sc) {
+		e.Stays = ObstacleLoading
 	}
 	ranked, excluded := g.rankAll(sc, wallNs)
 	reference := slices.IndexFunc(ranked, func(c candidate) bool { return c.session == sc.leader })
@@ -148,7 +151,7 @@ func (g *Registry) obstacleOf(s *session, sc *scope) Obstacle {
 		return ""
 	case sc.cordoned:
 		return ObstacleScopeCordoned
-	case sc.rests(s):
+	case sc.rests(s), sc.AwaitsRetry && sc.ResignedBy == s.Id:
 		return ObstacleBackingOff
 	case g.exceedsCapacity(s, sc, 1):
 		return ObstacleAtCapacity

@@ -13,10 +13,6 @@ import (
 // A shard remembers the process that lost it by leaving, failing or a cordon, because it may still have its state. The former
 // owner is preferred only among candidates that differ in nothing but load, and only as far as rebalancing tolerates.
 
-// standInFor is how long, beyond its TTL, another process must lead a shard before it replaces the former owner. When all
-// processes fail or stop together, the last of them inherits every shard for up to a TTL.
-const standInFor = 10 * time.Second
-
 // RemembersOwners reports whether shards return to their former owners, which they do from protocol 7 on.
 func (g *Registry) RemembersOwners() bool { return g.follows(formerOwners) }
 
@@ -60,17 +56,17 @@ func (g *Registry) missesOwner(sc *scope) bool {
 // awaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
 // shards like sc. Any other shard that it took now would displace one of those.
 func (g *Registry) awaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
-	return g.pooled(sc) && slices.ContainsFunc(g.owners[s.owner], func(earlier *session) bool {
-		if earlier.Id >= s.Id || earlier.shards == 0 {
+	return slices.ContainsFunc(g.owners[s.owner], func(earlier *session) bool {
+		if earlier.Id >= s.Id || earlier.shards == 0 || !g.pooled(sc) {
 			return false
 		}
 		_, campaigns := g.candidacy(earlier, sc)
-		return campaigns && (earlier.Noted || g.isNew(s, time.Duration(earlier.TtlNs), wallNs))
+		return campaigns && g.process(s, wallNs).Succeeds(time.Duration(earlier.TtlNs), !earlier.Noted)
 	})
 }
 
 func (f *forecast) justResumed(s *session) bool {
-	return s.Resumed && age(s.Session, f.wallNs) < core.ColdStart
+	return f.g.process(s, f.wallNs).JustResumed()
 }
 
 // rememberOwner is called when a leadership ends. Call edit before.
@@ -84,7 +80,7 @@ func (g *Registry) rememberOwner(sc *scope, kind core.EventKind) {
 		if sc.FormerOwner = 0; sc.cordoned { // it was only paused
 			sc.FormerOwner = sc.leader.owner
 		}
-	case sc.FormerOwner == 0 || apart(g.entry.WallNs, sc.IssuedWallNs) >= standInFor+time.Duration(sc.leader.TtlNs):
+	case sc.FormerOwner == 0 || g.process(sc.leader, g.entry.WallNs).BecomesOwner(apart(g.entry.WallNs, sc.IssuedWallNs)):
 		sc.FormerOwner = sc.leader.owner
 	}
 }
@@ -149,10 +145,10 @@ func (f *forecast) ownerInsteadOf(best candidate, sc *scope) *session {
 
 // returnsToOwner makes the former owner the taker, and reports whether it would lead no more than the leader does now.
 func (l *leadership) returnsToOwner(f *forecast, failed unfit) (ok bool) {
-	f.weigh(&l.leader, l.scope, 0)
+	f.weigh(&l.leader, l.scope, -failed.retrying[loadKey{l.scope.leader, l.scope.set}])
 	l.taker, ok = f.ownerAgainst(f.rate(l.leader, l.scope), l.scope)
 	return ok && !l.scope.ownedBy(l.leader.session) && !failed.orLeader(l.scope)(l.taker.session) &&
-		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0
+		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0 && !failed.overloads(l.taker.session, l.scope)
 }
 
 // ownersFirst puts the shards first whose former owners are back. The owners take turns, so that their loads rise together.

@@ -22,17 +22,15 @@ func (s *scope) passesOver(x *session) bool {
 
 // heir returns the session that a scope would go to; nil: nobody can take it over.
 func (g *Registry) heir(sc *scope, to successor) (s *session) {
-	if to.member != "" {
+	switch {
+	case to.member != "":
 		s = g.named(to, sc)
-	} else if g.canMove(sc) {
-		except := g.noHeirs(sc, g.entry.WallNs)
-		s = g.heirsBallot().best(sc, except).session
-		if s != nil && g.busy(s, sc) && !g.heirsAreBusy(sc, g.entry.WallNs) {
-			s = g.heirsBallot().best(sc, func(x *session) bool { return except(x) || g.busy(x, sc) }).session
-		}
-	} else if g.follows(siblingsPrepare) && !g.state.Forming {
-		except := exclusion(func(x *session) bool { return x == sc.leader || x.Noted })
-		s = g.heirsBallot().best(sc, except.or(g.unearned(sc, g.entry.WallNs, except))).session
+	case !g.follows(placementPolicy):
+		s = g.heirV8(sc)
+	case g.canMove(sc):
+		s = g.heirsBallot().bestHeir(sc, sc.noHeir)
+	case !g.state.Forming: // a process of the leader's own member
+		s = g.heirsBallot().bestHeir(sc, func(x *session) bool { return x == sc.leader || x.Noted })
 	}
 	if s == sc.leader {
 		return nil
@@ -67,6 +65,7 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 // await has a session prepare.
 func (g *Registry) await(sc *scope, s *session, ask *logpb.Ask) {
 	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(core.MaxPrepare)
+	g.prepareBegan(s, sc)
 	g.plannedFor(sc, s)
 }
 
@@ -81,7 +80,9 @@ func (g *Registry) plannedFor(sc *scope, s *session) {
 
 // prepared asks the leader for the scope, now that its successor is ready, if that may still be elected.
 func (g *Registry) prepared(sc *scope, s *session) {
-	if _, may := g.candidateFor(s, sc); !may || g.entersUnstableZone(sc, sc.Ask, sc.leader, s) {
+	g.prepareSucceeded(s, sc)
+	interrupts := sc.Ask.Reason == core.AskRebalance && g.keepsLoading(sc)
+	if _, may := g.candidateFor(s, sc); !may || interrupts || g.entersUnstableZone(sc, sc.Ask, sc.leader, s) {
 		g.unprepared(sc)
 		return
 	}

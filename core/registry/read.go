@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -141,6 +142,9 @@ func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
 		}
 		if g.awaitsResponse(sc) && g.canBeLed(sc, nobody) {
 			return Vacancy{Reason: VacantUnresponsive}
+		}
+		if sc.AwaitsRetry && g.canBeLed(sc, nobody) {
+			return Vacancy{Reason: VacantRests, MemberID: cmp.Or(g.sessions[core.SessionID(sc.ResignedBy)], among[0].stands[0].session).MemberId}
 		}
 		if g.pooled(sc) && g.canBeLed(sc, nobody) {
 			return Vacancy{Reason: VacantStarting}

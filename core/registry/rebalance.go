@@ -34,7 +34,7 @@ func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(
 func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
 	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
 	return slices.DeleteFunc(g.plan(scopes, wallNs), func(m *logpb.Transfer) bool { // these moves are not made in steps
-		return g.admit(g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope], wallNs).standing > untried
+		return !g.takesWholeShare(g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope], wallNs)
 	})
 }
 
@@ -49,7 +49,7 @@ func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
 // could prepare shortly before.
 func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
 	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
-	return g.plan(scopes, wallNs), next
+	return g.withoutBlocked(g.plan(scopes, wallNs), wallNs), next
 }
 
 // planWindow is how many scopes a registrar examines at once, which takes a few milliseconds.
@@ -59,7 +59,7 @@ func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil }
 
 // rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
 func (g *Registry) rebalances(sc *scope) bool {
-	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id))
+	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id)) && !g.keepsLoading(sc)
 }
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
@@ -101,15 +101,17 @@ type leadership struct {
 
 // unfit finds the sessions to which one plan must not move a scope.
 type unfit struct {
-	g       *Registry
-	wallNs  int64
-	failing map[*session]bool // caches session.failing
-	limits  map[loadKey]int   // caches planLimit
-	shards  loads             // that the plan moves to the session
+	g        *Registry
+	wallNs   int64
+	failing  map[*session]bool // caches session.failing
+	limits   map[loadKey]int   // caches planLimit
+	shards   loads             // that the plan moves to the session
+	retrying loads             // see [Registry.retrying]
+	roster   *roster
 }
 
 func (g *Registry) newUnfit(wallNs int64) unfit {
-	return unfit{g, wallNs, map[*session]bool{}, map[loadKey]int{}, loads{}}
+	return unfit{g, wallNs, map[*session]bool{}, map[loadKey]int{}, loads{}, g.retrying(), &roster{}}
 }
 
 // orLeader excludes the leader of a scope, and the sessions that are failing or would exceed their limits.
@@ -134,7 +136,7 @@ func (f unfit) atLimit(s *session, sc *scope) bool {
 	}
 	key := loadKey{s, sc.set}
 	if _, known := f.limits[key]; !known {
-		f.limits[key] = f.g.planLimit(s, sc, f.wallNs)
+		f.limits[key] = f.planLimit(s, sc)
 	}
 	return f.shards[key] >= f.limits[key]
 }
@@ -235,7 +237,7 @@ func (g *Registry) leaderships(scopes []*scope, f forecast, failed unfit) (wante
 // whether the move evens out their loads.
 func (l *leadership) unbalanced(b *ballot, failed unfit) bool {
 	l.taker = b.best(l.scope, failed.orLeader(l.scope))
-	b.weigh(&l.leader, l.scope, -1)
+	b.weigh(&l.leader, l.scope, -1-failed.retrying[loadKey{l.scope.leader, l.scope.set}])
 	l.leader = b.rate(l.leader, l.scope)
 	return l.taker.mayFollow() && l.taker.compareWish(&l.leader) >= 0 &&
 		(l.taker.crowd < l.leader.crowd || l.taker.crowd == l.leader.crowd && l.taker.relieves(&l.leader))

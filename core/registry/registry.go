@@ -42,6 +42,7 @@ type Registry struct {
 	incoming   map[uint64]int              // by session id, the shards that are being handed over to it
 	noShare    share                       // stays empty
 	opening    map[string]*scope           // shards whose leaders have yet to report them
+	sets       map[string]setCount         // by namespace
 	reporters  int                         // number of live sessions that report shards
 	fast       map[string]*scope           // scopes declared with FAST failover
 	unmet      map[string]*scope           // assigned scopes that their assignees do not lead
@@ -170,7 +171,7 @@ func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
 		removedIDs: map[core.NodeID]bool{}, declared: map[string]usage{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
 		maxVersion: cmp.Or(maxVersion, ProtocolVersion), demand: newDemand(), jobs: newJobTable(state),
 		unmet: map[string]*scope{}, spread: map[familyZone]int{}, owners: map[uint32][]*session{}, leaving: map[string]*scope{},
-		incoming: map[uint64]int{}, opening: map[string]*scope{},
+		incoming: map[uint64]int{}, opening: map[string]*scope{}, sets: map[string]setCount{},
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
 	return g

@@ -32,6 +32,8 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 		Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares, Address: c.Address,
 		Process: c.Process, Resumed: c.Replaces != 0 && g.follows(formerOwners),
 	})
+	// If the earlier session has expired, nothing is known about the process, and it is taken for healthy.
+	s.HasOpened = s.Resumed && g.follows(placementPolicy) && (!replaced || old.hasOpened())
 	g.restartStability(s)
 	s.made = g.state.Revision
 	for _, st := range c.Stands {
@@ -112,7 +114,7 @@ func (g *Registry) endSession(s *session, kind core.EventKind, reason string) {
 	g.startFormation()
 	ballot := g.newBallot()
 	if reason == core.ReasonExpired {
-		ballot.avoided = nextLives(s, g.entry.WallNs)
+		ballot.avoided = g.nextLives(s)
 	}
 	g.fillBy(&ballot)
 	g.examined += ballot.examined

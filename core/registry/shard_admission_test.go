@@ -88,15 +88,17 @@ func TestHealthyWorkersTakeWhatAHungOneGotAlone(t *testing.T) {
 	s.wantShares("c:2 d:22")
 }
 
-func TestAWorkerThatBeginsToHangKeepsOnlyWhatItServesAndAFirstStep(t *testing.T) {
+// Such a worker cannot be told from one with large shards.
+func TestAWorkerThatBeginsToHangKeepsItsShareAndIsReported(t *testing.T) {
 	s := serving(t)
 	c, d := s.worker("c", "reports=1"), s.worker("d", "reports=1")
 	s.serve(6, 2, 3, c, d)
-	s.wantShares("a:6 b:6 c:6 d:6")
-	s.ok("close 2")
-	s.serve(20, 3, d)
-	s.ok("close 3")
-	s.wantShares("c:8 d:16")
+	s.ok("close 2", "close 3")
+	s.serve(20, d)
+	s.wantShares("c:12 d:12")
+	if w := s.g.TroubledWorkers(9, int64(s.wall)); len(w) != 1 || w[0].Process != "c" || len(w[0].Unopened) != 6 {
+		t.Errorf("the troubled workers are %v", w)
+	}
 }
 
 func TestAWorkerThatHangsUntilItIsKilledIsTriedEverMoreRarely(t *testing.T) {

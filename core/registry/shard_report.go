@@ -83,19 +83,21 @@ func (g *Registry) markOpened(c *logpb.Resign) {
 			continue
 		}
 		g.editSession(sc.leader)
+		g.loadSucceeded(sc)
 		sc.leader.SlowestOpenNs = max(sc.leader.SlowestOpenNs, int64(sc.openingFor(g.entry.WallNs)), 1)
 		g.edit(sc)
 		g.countShare(sc, -1)
-		sc.setOpening(false)
+		g.setOpening(sc, false)
 		g.countShare(sc, 1)
 	}
 }
 
 // setOpening records whether the leader has yet to report a shard. Once the shard is served, a worker that failed to open it may
 // get it again, and its next failure counts. Call edit before.
-func (s *scope) setOpening(opening bool) {
-	if s.Opening = opening; !opening && s.OpenFailed {
-		s.OpenFailed, s.ResignedBy = false, 0
+func (g *Registry) setOpening(sc *scope, opening bool) {
+	if sc.Opening = opening; !opening && sc.OpenFailed {
+		g.setOpenFailed(sc, false)
+		sc.ResignedBy, sc.Retries = 0, 0
 	}
 }
 

@@ -3,9 +3,8 @@ package registry
 import (
 	"hash/crc32"
 	"slices"
-	"time"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -14,13 +13,16 @@ import (
 //
 // That is not a failure. A suspect has a FailedNs but no Failures, and its member has a FailedWorker without failures.
 
-// suspectFor is how long after such a death a process that joins is a suspect.
-const suspectFor = time.Minute
-
 func memberLineage(s *session) uint32 { return crc32.ChecksumIEEE([]byte(s.MemberId)) }
 
-func (s *session) isSuspect(wallNs int64) bool {
-	return s.Failures == 0 && s.FailedNs != 0 && age(s.Session, wallNs) < core.Probation
+// nextLives selects the sessions that may be restarts of an expired session's process, if that died on probation. They lead
+// least, so a process that keeps crashing would otherwise inherit its own shards for ever. It returns nil if it lived longer.
+func (g *Registry) nextLives(expired *session) exclusion {
+	dead := g.process(expired, g.entry.WallNs)
+	if !dead.DiedOnProbation() {
+		return nil
+	}
+	return func(s *session) bool { return s.Id > expired.Id && dead.MayRestartAs(g.process(s, g.entry.WallNs)) }
 }
 
 func (g *Registry) suspect(s *session) {
@@ -32,7 +34,7 @@ func (g *Registry) suspect(s *session) {
 
 // suspectNextLives is called when a reporting worker has died.
 func (g *Registry) suspectNextLives(dead *session) {
-	next := nextLives(dead, g.entry.WallNs)
+	next := g.nextLives(dead)
 	if next == nil || dead.shards == 0 {
 		return
 	}
@@ -50,6 +52,6 @@ func (g *Registry) suspectNextLives(dead *session) {
 func (g *Registry) followsEarlyDeath(s *session) bool {
 	member := memberLineage(s)
 	return slices.ContainsFunc(g.state.FailedWorkers, func(w *logpb.FailedWorker) bool {
-		return w.Lineage == member && apart(g.entry.WallNs, w.EndedNs) < suspectFor
+		return w.Lineage == member && apart(g.entry.WallNs, w.EndedNs) < placement.SuspectWithin
 	})
 }

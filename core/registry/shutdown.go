@@ -34,7 +34,7 @@ func (g *Registry) continueShutdowns() {
 	for _, id := range core.SortedKeysWhere(g.leaving, movable) {
 		if sc := g.leaving[id]; !waiting[sc.leader] {
 			g.command = &logpb.Command{Actor: sc.leader.MemberId, CorrelationId: fmt.Sprint("shutdown-", sc.Leader, "-", g.state.Revision)}
-			waiting[sc.leader] = g.heirsAreBusy(sc, g.entry.WallNs) || !g.askLeader(sc, core.AskShutdown, successor{}, nil)
+			waiting[sc.leader] = g.shutdownWaits(sc) || !g.askLeader(sc, core.AskShutdown, successor{}, nil)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
 		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q is not being drained, or a handover is already pending"), c.Scope)
 	}
-	if c.Reason == core.AskDrain && (g.drainWaits(sc, g.entry.WallNs) || g.follows(shardCapacities) && sc.isShard() && !g.canMove(sc)) {
+	if c.Reason == core.AskDrain && (g.drainWaits(sc, g.entry.WallNs, g.heirsBallot) || g.follows(shardCapacities) && sc.isShard() && !g.canMove(sc)) {
 		return core.Refuse(core.CodeConflict, "no successor has room for shard %q now; the drain asks for it later", c.Scope)
 	}
 	if c.Reason == core.AskRebalance && sc.Ask != nil && sc.Ask.Reason != core.AskRebalance {
@@ -54,6 +54,9 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	}
 	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
+	}
+	if c.Reason == core.AskRebalance && g.keepsLoading(sc) {
+		return core.Refuse(core.CodeConflict, "shard %q is being opened; rebalance again when it is open", c.Scope)
 	}
 	if c.Reason == core.AskRebalance && g.reserved(sc) {
 		return core.Refuse(core.CodeConflict, "scope %q is assigned by a coordinator, so it is not rebalanced", c.Scope)
@@ -266,9 +269,12 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 		ballot.displaced = leader
 	}
 	g.edit(sc)
-	g.countFailedOpen(sc)
+	failed := g.countFailedOpen(sc)
 	sc.ResignedBy = leader.Id
 	g.vacate(sc, core.EventSteppedDown, reason)
+	if failed {
+		ballot.loadFailed(leader, sc)
+	}
 	switch {
 	case asked != nil && asked.Reason == core.AskRetire:
 		g.remove(sc)
@@ -319,7 +325,7 @@ func (g *Registry) staysWith(former *session, sc *scope, asked *logpb.Ask, hold 
 	if cancelled {
 		return true
 	}
-	best := ballot.best(sc, ballot.unearned(sc)).session
+	best := ballot.best(sc, ballot.skipped(sc)).session
 	return best != nil && best.Noted
 }
 

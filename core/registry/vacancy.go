@@ -114,8 +114,8 @@ func (g *Registry) PlanElections(from int) (scopes []string, next int) {
 	return scopes, next
 }
 
-// PlanElectionsAt is like [Registry.PlanElections], but leaves out the shards that wait for more candidates at wallNs, a time
-// in Unix nanoseconds. waiting reports whether there are any.
+// PlanElectionsAt is like [Registry.PlanElections], but leaves out the shards that wait for more candidates or for a retry at
+// wallNs, a time in Unix nanoseconds. waiting reports whether there are any.
 func (g *Registry) PlanElectionsAt(from int, wallNs int64) (scopes []string, next int, waiting bool) {
 	examined, ballot := 0, forecast{g: g, wallNs: wallNs}.ballot()
 	for i := from; i < len(g.state.Scopes) && !g.state.Forming; i++ {
@@ -127,7 +127,7 @@ func (g *Registry) PlanElectionsAt(from int, wallNs int64) (scopes []string, nex
 		}
 		switch sc := g.scopes[g.state.Scopes[i].Spec.Id]; {
 		case !g.canBeLed(sc, nobody), g.awaitsResponse(sc):
-		case g.pooled(sc) && !g.lacksDeadline(sc, wallNs) && ballot.waits(sc, ballot.choose(sc).winner):
+		case g.waitsForRetry(sc, wallNs), g.pooled(sc) && !g.lacksDeadline(sc, wallNs) && ballot.waits(sc, ballot.choose(sc).winner):
 			waiting = true
 		default:
 			scopes = append(scopes, sc.Spec.Id)
@@ -192,7 +192,9 @@ func (g *Registry) fillBy(ballot *ballot) {
 		if sc.leader != nil || g.scopes[sc.Spec.Id] != sc {
 			continue // elected or retired meanwhile
 		}
-		if !g.state.Forming && g.elected < g.mostElections && !g.awaitsResponse(sc) {
+		if g.waitsForRetry(sc, ballot.wallNs) {
+			g.outcome.Unfilled = true
+		} else if !g.state.Forming && g.elected < g.mostElections && !g.awaitsResponse(sc) {
 			before := ballot.zoneWork
 			if chosen := ballot.choose(sc); chosen.winner != nil {
 				if ballot.waits(sc, chosen.winner) {

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	checkLimits = flag.Bool("limits", false, "fail if a figure exceeds its limit")
+	checkLimits = flag.Bool("limits", true, "fail if a figure exceeds its limit")
 	tracing     = flag.Bool("calls", false, "print each start and exit of a worker, and each call of Prepare, Gained and Lost")
 )
 

@@ -1611,7 +1611,10 @@ type Grant struct {
 	// hand over after that.
 	Prepare bool `protobuf:"varint,4,opt,name=prepare,proto3" json:"prepare,omitempty"`
 	// If true, the member should call Resign with the leadership in opened as soon as it serves the shard.
-	Opening       bool `protobuf:"varint,5,opt,name=opening,proto3" json:"opening,omitempty"`
+	Opening bool `protobuf:"varint,5,opt,name=opening,proto3" json:"opening,omitempty"`
+	// If true, a member that cannot open the shard should give it up without listing it in rests. The registry then decides when
+	// and where it is tried again.
+	PacedRetry    bool `protobuf:"varint,6,opt,name=paced_retry,json=pacedRetry,proto3" json:"paced_retry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1677,6 +1680,13 @@ func (x *Grant) GetPrepare() bool {
 func (x *Grant) GetOpening() bool {
 	if x != nil {
 		return x.Opening
+	}
+	return false
+}
+
+func (x *Grant) GetPacedRetry() bool {
+	if x != nil {
+		return x.PacedRetry
 	}
 	return false
 }
@@ -2538,13 +2548,15 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x06grants\x18\x04 \x03(\v2 .omnirelay.mesh.control.v1.GrantR\x06grants\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x04R\x05after\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\x04R\bposition\x12\x12\n" +
-	"\x04more\x18\a \x01(\bR\x04more\"\xe4\x01\n" +
+	"\x04more\x18\a \x01(\bR\x04more\"\x85\x02\n" +
 	"\x05Grant\x12@\n" +
 	"\x05token\x18\x01 \x01(\v2*.omnirelay.mesh.control.v1.LeadershipTokenR\x05token\x12@\n" +
 	"\thand_over\x18\x02 \x01(\v2#.omnirelay.mesh.control.v1.HandOverR\bhandOver\x12#\n" +
 	"\rfast_failover\x18\x03 \x01(\bR\ffastFailover\x12\x18\n" +
 	"\aprepare\x18\x04 \x01(\bR\aprepare\x12\x18\n" +
-	"\aopening\x18\x05 \x01(\bR\aopening\"\xeb\x01\n" +
+	"\aopening\x18\x05 \x01(\bR\aopening\x12\x1f\n" +
+	"\vpaced_retry\x18\x06 \x01(\bR\n" +
+	"pacedRetry\"\xeb\x01\n" +
 	"\bHandOver\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +

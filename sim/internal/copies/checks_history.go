@@ -17,7 +17,7 @@ import (
 )
 
 // A registry starts at directProtocol, unless a copy of an earlier release creates it.
-const oldProtocol, previousProtocol, directProtocol = 5, 7, 8
+const oldProtocol, previousProtocol, directProtocol = 5, 8, 9
 
 // oldVersion returns the protocol of the world's old copies.
 func (w *World) oldVersion() uint32 {

@@ -1,20 +1,22 @@
 package registry
 
 import (
-	"slices"
-
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// The admission rule. In each set, a worker may be preparing for or opening as many shards as it has open, and at least
+// The admission rule of protocols 7 and 8, which is frozen. Old entries, unfinished upgrades and direct mode before `store upgrade`
+// reach it, and recorded logs guard it. Sessions report nothing in protocol 7.
+//
+// In each set, a worker may be preparing for or opening as many shards as it has open, and at least
 // firstMoves. After a failure it gets none for a while (shard_failure.go), and then starts again with firstMoves.
 //
 // A shard whose leader can keep it waits for that room. Any other goes to the candidates with the best standing, so it is never
 // vacant because of this rule.
 
 // firstMoves is how many shards move to a process before it has served one.
-const firstMoves = 2
+const firstMoves = placement.FirstStep
 
 // standing ranks the candidates of a shard that needs a leader now. Lower is better.
 type standing int
@@ -39,16 +41,16 @@ func (g *Registry) admit(s *session, sc *scope, wallNs int64) admission {
 	if !g.onReports(s, sc) {
 		return admission{g.step(s, sc, wallNs), ObstacleQueued, proven}
 	}
-	has := g.shareOf(s, sc)
+	has, p := g.shareOf(s, sc), g.process(s, wallNs)
 	a := admission{firstMoves - has.pending(), ObstacleOpening, unproven}
 	switch {
-	case s.pauses(wallNs):
+	case p.Paused():
 		a = admission{0, ObstacleFailing, failing}
-	case s.isSuspect(wallNs):
+	case p.Suspect():
 		if a.more -= has.open(); a.more <= 0 {
 			return admission{a.more, ObstacleQueued, unproven}
 		}
-	case s.retries(), g.hangs(s, sc, wallNs):
+	case p.Retries(), g.hangs(s, sc, wallNs):
 	case has.open() > 0, sc.ownedBy(s) && (s.Resumed || s.SlowestOpenNs != 0): // only an outage or a cordon has taken its shards
 		return admission{max(firstMoves, has.open()) - has.pending(), ObstacleOpening, proven}
 	}
@@ -60,9 +62,6 @@ func (g *Registry) admit(s *session, sc *scope, wallNs int64) admission {
 	return a
 }
 
-// onReports reports whether a session's reports decide its admission for a scope.
-func (g *Registry) onReports(s *session, sc *scope) bool { return s.reports(sc) && g.pooled(sc) }
-
 // bestStanding returns the best standing, down to untried, among the responsive candidates of a shard, except for some. It is
 // failing if there are none.
 func (g *Registry) bestStanding(sc *scope, wallNs int64, except exclusion) standing {
@@ -73,8 +72,6 @@ func (g *Registry) bestStanding(sc *scope, wallNs int64, except exclusion) stand
 	}
 	return failing
 }
-
-func unresponsive(s *session) bool { return s.Noted }
 
 func (g *Registry) worseThan(limit standing, sc *scope, wallNs int64) exclusion {
 	return func(s *session) bool { return len(s.reported) > 0 && g.admit(s, sc, wallNs).standing > limit }
@@ -91,9 +88,6 @@ func (g *Registry) unearned(sc *scope, wallNs int64, except exclusion) exclusion
 // avoidedFor returns the sessions that the election for a scope passes over, because another can take it. A process that is
 // just back from an outage leads least, but needs its room for its own shards.
 func (b *ballot) avoidedFor(sc *scope) exclusion {
-	if !b.g.pooled(sc) {
-		return nobody
-	}
 	foreign, unearned := b.g.missesOwner(sc), b.unearned(sc)
 	avoided := func(s *session) bool { return foreign && b.justResumed(s) || b.avoided != nil && b.avoided(s) }
 	if b.g.canBeLed(sc, unearned.or(unresponsive).or(avoided)) {
@@ -112,8 +106,8 @@ func (b *ballot) unearned(sc *scope) exclusion {
 		}
 		return nobody
 	}
-	// A session that cannot win must not exclude the others. A fast failover never elects one that has resigned the shard.
-	return g.unearned(sc, b.wallNs, func(s *session) bool { return s == b.displaced || sc.leader != nil && s.Id == sc.ResignedBy })
+	// A session that cannot win must not exclude the others.
+	return g.unearned(sc, b.wallNs, b.cannotWin(sc))
 }
 
 // mostAreProven reports whether over half of the responsive candidacies for a shard are those of proven sessions.
@@ -143,17 +137,12 @@ func (g *Registry) heirsAreOnTrial(sc *scope, wallNs int64) bool {
 	return g.reporters > 0 && g.pooled(sc) && g.canMove(sc) && g.bestStanding(sc, wallNs, sc.noHeir) > untried
 }
 
-// drainsInSteps reports whether a drain must name its successor, so that the shard counts towards that session's first step.
-func (g *Registry) drainsInSteps(s *session, sc *scope, ask *logpb.Ask) bool {
-	return ask.Reason == core.AskDrain && g.admit(s, sc, g.entry.WallNs).standing == untried
-}
-
 // mayPrepare returns for how many more scopes like sc a session may be asked to prepare now.
 func (g *Registry) mayPrepare(s *session, sc *scope) int {
-	if !s.Prepares || !g.pooled(sc) {
+	if !g.pooled(sc) {
 		return core.MaxLeads
 	}
-	return max(core.MaxAssignedPrepares, s.shards/4) - len(s.preparing)
+	return g.process(s, s.JoinedNs).RoomToPrepare()
 }
 
 func (g *Registry) busy(s *session, sc *scope) bool { return g.mayPrepare(s, sc) <= 0 }
@@ -163,9 +152,7 @@ func (g *Registry) heirsAreBusy(sc *scope, wallNs int64) bool {
 	return g.preparers > 0 && g.canMove(sc) && !g.canMoveExcept(sc, g.noHeirs(sc, wallNs).or(func(x *session) bool { return g.busy(x, sc) }))
 }
 
-// NextStep returns the first n moves of a plan that their successors can take at wallNs, a time in Unix nanoseconds. The plan
-// must come from [Registry.PlanMovesAt] at the current revision.
-func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
+func (g *Registry) nextStepV8(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
 	taken := loads{}
 	for _, m := range plan {
 		s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]
@@ -182,25 +169,16 @@ func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves 
 	return moves
 }
 
-// planLimit returns how many shards like sc one plan may give a reporting session. A healthy worker is planned its whole
+// planLimitV8 returns how many shards like sc one plan may give a reporting session. A healthy worker is planned its whole
 // share, and takes it in steps. A share that waited for a broken one would leave the others uneven.
-func (g *Registry) planLimit(s *session, sc *scope, wallNs int64) int {
-	if s.onTrial(wallNs) || g.stalled(s, sc, wallNs) {
+func (g *Registry) planLimitV8(s *session, sc *scope, wallNs int64) int {
+	if g.process(s, wallNs).Failing() || g.stalled(s, sc, wallNs) {
 		return g.admit(s, sc, wallNs).more
 	}
 	return core.MaxLeads
 }
 
-// HeldBack says why a session's reports admit no further shard like scope at wallNs, a time in Unix nanoseconds. It is empty
-// if they admit one, or if the session reports nothing.
-func (g *Registry) HeldBack(id core.SessionID, scope string, wallNs int64) Obstacle {
-	if s, sc := g.sessions[id], g.scopes[scope]; s != nil && sc != nil {
-		return g.heldBack(s, sc, wallNs)
-	}
-	return ""
-}
-
-func (g *Registry) heldBack(s *session, sc *scope, wallNs int64) Obstacle {
+func (g *Registry) heldBackV8(s *session, sc *scope, wallNs int64) Obstacle {
 	switch a := g.admit(s, sc, wallNs); {
 	case a.more > 0 || !g.onReports(s, sc):
 		return ""
@@ -211,7 +189,24 @@ func (g *Registry) heldBack(s *session, sc *scope, wallNs int64) Obstacle {
 	}
 }
 
-// anyOnTrial reports whether the passing of time alone may change a plan.
-func (g *Registry) anyOnTrial(wallNs int64) bool {
-	return len(g.opening) > 0 || g.reporters > 0 && slices.ContainsFunc(g.state.Sessions, func(s *logpb.Session) bool { return pauseLeft(s, wallNs) > 0 })
+// step returns how many more scopes like sc may begin to move to a session that reports nothing.
+func (g *Registry) step(s *session, sc *scope, wallNs int64) int {
+	if !g.pooled(sc) {
+		return core.MaxLeads
+	}
+	return g.receiving(s, sc, wallNs).StepByAge()
+}
+
+func (g *Registry) heirV8(sc *scope) (s *session) {
+	if g.canMove(sc) {
+		except := g.noHeirs(sc, g.entry.WallNs)
+		s = g.heirsBallot().best(sc, except).session
+		if s != nil && g.busy(s, sc) && !g.heirsAreBusy(sc, g.entry.WallNs) {
+			s = g.heirsBallot().best(sc, func(x *session) bool { return except(x) || g.busy(x, sc) }).session
+		}
+	} else if g.follows(siblingsPrepare) && !g.state.Forming {
+		except := exclusion(func(x *session) bool { return x == sc.leader || x.Noted })
+		s = g.heirsBallot().best(sc, except.or(g.unearned(sc, g.entry.WallNs, except))).session
+	}
+	return s
 }

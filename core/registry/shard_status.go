@@ -7,48 +7,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// A worker that takes long to open a shard may be slow or hung, and the registry cannot tell which. It keeps its first step for
-// as long as it likes, and operators are told.
-
-// muchSlower is how many times longer than another worker a stalled one must take before that worker gets its shards.
-const muchSlower = 4
-
-// stalled reports whether a session has long been opening a shard of the same set as sc.
-func (g *Registry) stalled(s *session, sc *scope, wallNs int64) bool {
-	since := g.shareOf(s, sc).openingSince
-	return len(since) > 0 && time.Duration(wallNs-since[0]) >= core.SlowOpening
-}
-
-// hangs reports whether a session has been stalled for much longer than any shard has taken it. The shards that it opened earlier
-// then earn it nothing, because its database may have gone since.
-func (g *Registry) hangs(s *session, sc *scope, wallNs int64) bool {
-	return g.stalled(s, sc, wallNs-muchSlower*s.SlowestOpenNs)
-}
-
-// rescue plans moves of the shards that stalled workers have beyond their first steps, and returns the other scopes. A worker
-// gets those in a cold start, before it is found to hang, or while no healthy one has room.
-func (f *forecast) rescue(scopes []*scope, failed unfit, move func(leadership)) []*scope {
-	g, ballot := f.g, f.ballot()
-	return slices.DeleteFunc(scopes, func(sc *scope) bool {
-		late := sc.openingFor(f.wallNs) - core.SlowOpening
-		if late < 0 || !g.pooled(sc) {
-			return false
-		}
-		if !g.hangs(sc.leader, sc, f.wallNs) || g.shareOf(sc.leader, sc).opening+f.loads[loadKey{sc.leader, sc.set}] <= firstMoves {
-			return false
-		}
-		taker := ballot.best(sc, failed.orLeader(sc).or(func(s *session) bool {
-			return g.shareOf(s, sc).open() == 0 || s.SlowestOpenNs == 0 || time.Duration(s.SlowestOpenNs) > late/muchSlower ||
-				g.stalled(s, sc, f.wallNs)
-		}))
-		if taker.mayFollow() {
-			f.loads.add(sc.leader, sc, -1)
-			move(leadership{scope: sc, taker: taker})
-		}
-		return taker.mayFollow()
-	})
-}
-
 // TroubledWorker is a process that does not open the shards that it is given.
 type TroubledWorker struct {
 	MemberID, Process string
@@ -70,9 +28,7 @@ func (g *Registry) TroubledWorkers(n int, wallNs int64) []TroubledWorker {
 	var stalled, paused []TroubledWorker
 	for _, s := range g.state.Sessions {
 		w, isStalled := unopened[s.Id]
-		if s.Failures > 1 {
-			w.RetryIn = pauseLeft(s, wallNs)
-		}
+		w.RetryIn = g.process(g.sessions[core.SessionID(s.Id)], wallNs).NextTry()
 		if !isStalled && w.RetryIn == 0 {
 			continue
 		}

@@ -1,0 +1,142 @@
+package placement
+
+// A shard that needs a leader now goes to the workers with the best standing, so these rules never keep it vacant.
+
+// Shard holds the facts about the shard that is being placed.
+type Shard struct {
+	SetSize     int  // the shards of its set
+	Led         bool // its leader keeps it until a successor has prepared
+	OwnerAbsent bool // it is vacant, and its former owner is not back yet
+	ColdStart   bool // it may still wait for more candidates
+	Failed      bool // a load has failed, and none has succeeded since
+	Retry       bool // it has waited for this try; see [RetryAfter]
+}
+
+// Workers lists the responsive candidates of a shard, in any order. Most questions read only a few of them.
+type Workers interface {
+	Len() int
+	At(i int) Worker
+	// Able reports whether the registry could give the shard to a worker.
+	Able(i int) bool
+	// Weight is the sum of their weights.
+	Weight() int
+}
+
+// Pool answers questions about one shard at one moment. The facts must not change while it is used.
+type Pool struct {
+	Shard   Shard
+	Workers Workers
+
+	counted, fewOnTrial bool
+	ranked              bool
+	best                rank
+}
+
+// standing says how far a worker is trusted. Lower is better.
+type standing int
+
+const (
+	ready     standing = iota // it serves shards of the set, reports nothing, or has room in its first step
+	restarted                 // the same, but it may be the process that has just died with the shard
+	stumbling                 // it has failed, but still serves shards of the set
+	unproven                  // it is on trial, and has had its first step
+	suspect                   // the same, and it follows an early death
+	broken                    // it has failed, and serves none
+)
+
+func (w *Worker) standing(s Shard) standing {
+	failed, full := false, false
+	if w.Reports {
+		room, _ := w.Step()
+		// The shards for which it was preparing were its first step, even if their handovers have ended without it.
+		full = w.OnTrial() && (room <= 0 || w.Unprepared && (!s.Led || w.FailedPrepares > 0))
+		failed = w.PauseLeft() > 0 || full && w.Retries() || s.Failed && w.lastLoadFailed()
+	}
+	switch {
+	case failed && s.Retry && (w.Open > 0 || w.lastLoadFailed()): // the fault is probably not theirs, so they share the shards
+		return ready
+	case failed && w.Open > 0:
+		return stumbling
+	case failed:
+		return broken
+	case full && w.Suspect():
+		return suspect
+	case full:
+		return unproven
+	case w.MayBeRestart:
+		return restarted
+	}
+	return ready
+}
+
+// rank orders the workers for one shard.
+type rank struct {
+	standing standing
+	occupied bool // it needs its room for its own shards, or is preparing for as many as it may
+}
+
+func (r rank) before(o rank) bool {
+	return r.standing < o.standing || r.standing == o.standing && !r.occupied && o.occupied
+}
+
+func (p *Pool) rank(w *Worker) rank {
+	s := p.Shard
+	r := rank{w.standing(s), w.AwaitsOwn && !w.Owner || s.OwnerAbsent && w.JustResumed() || s.Led && w.HoldsUpShutdown()}
+	if s.ColdStart && r.standing >= stumbling && r.standing < broken || r.standing == unproven && !p.fewAreOnTrial() {
+		r.standing = ready
+	}
+	return r
+}
+
+// fewAreOnTrial reports whether at most a third of the workers, rounded up, are unproven. The others can then do without them,
+// with at most twice their fair shares.
+func (p *Pool) fewAreOnTrial() bool {
+	if !p.counted {
+		n := p.Workers.Len()
+		left := (n + 2) / 3
+		for i := 0; i < n && left >= 0; i++ {
+			if w := p.Workers.At(i); w.standing(p.Shard) == unproven {
+				left--
+			}
+		}
+		p.counted, p.fewOnTrial = true, left >= 0
+	}
+	return p.fewOnTrial
+}
+
+func (p *Pool) bestRank() rank {
+	if !p.ranked {
+		p.ranked, p.best = true, rank{broken, true}
+		for i := 0; i < p.Workers.Len() && p.best != (rank{}); i++ {
+			if w := p.Workers.At(i); p.rank(&w).before(p.best) && p.Workers.Able(i) {
+				p.best = p.rank(&w)
+			}
+		}
+	}
+	return p.best
+}
+
+// Skips reports whether the shard passes over a worker, because a better one can take it.
+func (p *Pool) Skips(w *Worker) bool {
+	r := p.rank(w)
+	return r != rank{} && p.bestRank().before(r)
+}
+
+// distrusts is like Skips, but it is false for a worker that is only occupied.
+func (p *Pool) distrusts(w *Worker) bool {
+	s := p.rank(w).standing
+	return s != ready && p.bestRank().standing < s
+}
+
+// Overloads reports whether the shard would take a worker beyond twice its fair share. A worker that is back from an outage only
+// gets what it had.
+func (p *Pool) Overloads(w *Worker) bool {
+	has := w.Open + w.pending()
+	return has > 0 && (!w.Owner || !w.JustResumed()) && int64(has+1)*int64(p.Workers.Weight()) > 2*int64(p.Shard.SetSize)*int64(w.Weight)
+}
+
+// Relieves reports whether a worker may take the shard instead of one that it would overload.
+func (p *Pool) Relieves(w *Worker) bool { return !p.distrusts(w) && !p.Overloads(w) }
+
+// Drops reports whether the shard passes over the successor that was chosen for it, because that has not finished preparing.
+func (p *Pool) Drops(w *Worker) bool { return w.Unprepared && p.distrusts(w) }
