@@ -124,6 +124,7 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
 	go test $(TEST_FLAGS) -timeout 90m -run 'TestSwarm|TestAScopeThatDoesNotFit' ./tests/swarm ./leadershiptest
+	go test $(TEST_FLAGS) ./tests/placement
 
 .PHONY: coverage-floors
 coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverage of each file of core

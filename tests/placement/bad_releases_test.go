@@ -15,21 +15,24 @@ const (
 // each new one costs its first step. More than that, or a hang in a worker that has opened shards, needs OpenTimeout.
 var badReleases = []situation{
 	{name: "gained-hangs-1-of-2", shards: 64, script: badRelease(1, 2, program{load: hangs}),
-		limits: row{stuck: firstStep, bad: firstStep}},
+		limits: row{stuck: firstStep, bad: firstStep, unserved: asIn07(143)}},
 	{name: "gained-hangs-2-of-4", shards: 64, short: true, script: badRelease(2, 4, program{load: hangs}),
-		limits: row{stuck: 2 * firstStep, bad: firstStep}},
+		limits: row{stuck: 2 * firstStep, bad: firstStep, unserved: asIn07(288)}},
 	{name: "gained-hangs-at-cold-start", shards: 64, script: hangAtColdStart,
-		limits: row{stuck: firstStep}},
+		limits: row{stuck: firstStep, unserved: asIn07(975)}},
 	{name: "gained-fails", shards: 64, script: badRelease(2, 4, program{load: fails}),
-		limits: row{stuck: 0, bad: firstStep, retry: 5}},
+		limits: row{stuck: 0, bad: firstStep, retry: 5, unserved: asIn07(17)}},
 	{name: "prepare-fails", shards: 64, script: badRelease(2, 4, program{load: fails, prepares: true}),
-		limits: row{stuck: 0, bad: 0}},
+		limits: row{stuck: 0, bad: 0, unserved: asIn07(0)}},
 	// The old workers reach their drains' deadlines before Prepare times out.
 	{name: "prepare-hangs-past-drain", shards: 64, short: true, script: badRelease(2, 4, program{load: hangs, prepares: true}),
-		limits: row{stuck: 0, bad: 0}},
-	{name: "crash-loop-witness", shards: 64, witness: true, script: crashLoop(sameName)},
-	{name: "crash-loop-new-names", shards: 64, script: crashLoop(newNames)},
-	{name: "crash-loop-coordinator", shards: 64, coordinator: true, short: true, script: crashLoop(sameName)},
+		limits: row{stuck: 0, bad: 0, unserved: asIn07(71)}},
+	{name: "crash-loop-witness", shards: 64, witness: true, script: crashLoop(sameName),
+		limits: row{bad: firstStep, unserved: asIn07(12)}},
+	{name: "crash-loop-new-names", shards: 64, script: crashLoop(newNames),
+		limits: row{bad: firstStep, unserved: asIn07(91)}},
+	{name: "crash-loop-coordinator", shards: 64, coordinator: true, short: true, script: crashLoop(sameName),
+		limits: row{bad: firstStep, unserved: asIn07(41)}},
 	{name: "most-hang", shards: 64, script: badRelease(3, 4, program{load: hangs})},
 	{name: "most-hang-timeout", shards: 64, script: badRelease(3, 4, program{load: hangs, openTimeout: openTimeout}),
 		limits: row{stuck: 3 * firstStep}},
@@ -37,6 +40,10 @@ var badReleases = []situation{
 	{name: "old-worker-hangs-timeout", shards: 64, script: oldWorkerHangs(openTimeout),
 		limits: row{stuck: firstStep}},
 }
+
+// asIn07 returns the limit for a bad release that cost so many unserved shard-seconds in release 0.7. It allows for the variation
+// between runs.
+func asIn07(seconds float64) float64 { return seconds*1.1 + 2 }
 
 // badRelease replaces n of the workers by broken ones, and rolls them back a minute later.
 func badRelease(n, workers int, broken program) func(*service) {

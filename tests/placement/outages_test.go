@@ -12,6 +12,7 @@ var outages = []situation{
 		limits: row{retry: 5, served: 5.2}},
 	{name: "database-down-256-direct", shards: 256, direct: true, script: startDuringOutage,
 		limits: row{retry: 5, served: 5.2}},
+	// Release 0.7 loads each of these shards 17 times.
 	{name: "database-down-512-direct", shards: 512, direct: true, script: startDuringOutage,
 		limits: row{retry: 30, served: 30.2, loads: 18}},
 	{name: "database-down-scale-up", shards: 64, script: scaleUpDuringOutage(false, time.Minute),
