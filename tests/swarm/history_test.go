@@ -208,7 +208,7 @@ func (h *history) leadingTo(b breach) string {
 		return !strings.Contains(line, " ! ") && !strings.Contains(line, b.scope)
 	})
 	if len(lines) > most {
-		lines = slices.Replace(lines, most/2, len(lines)-most/2, "         ... go test -v prints every line")
+		lines = slices.Replace(lines, most/2, len(lines)-most/2, "         ... -v prints every line")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -1,8 +1,11 @@
 package swarm
 
 import (
+	"flag"
 	"fmt"
 	"os"
+	"path"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,11 +15,14 @@ import (
 
 const seedVariable = "LEADERSHIP_TEST_SEED"
 
+// The command in ./replay sets these flags.
+var (
+	listSeeds = flag.Bool("list-seeds", false, "print each world's seeds instead of running them")
+	replayed  = flag.Bool("replayed", false, "the process runs one seed, without garbage collection")
+)
+
 // forSeeds runs a test in virtual time once for each seed from 0 to count-1, or for the seeds that
 // LEADERSHIP_TEST_SEED names, as SEED or FIRST..LAST.
-//
-// A seed decides what happens and when, but Go still decides the order of goroutines. So a failure
-// usually comes back with its seed, but not always.
 func forSeeds(t *testing.T, count uint64, test func(t *testing.T, seed uint64)) {
 	first, last := uint64(0), count-1
 	if text := os.Getenv(seedVariable); text != "" {
@@ -28,17 +34,30 @@ func forSeeds(t *testing.T, count uint64, test func(t *testing.T, seed uint64)) 
 	for seed := first; ; seed++ {
 		name := t.Name()
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Cleanup(func() {
-				if t.Failed() {
-					t.Logf("to repeat: %s=%d go test -count=10 -failfast -run '^%s$' ./tests/swarm", seedVariable, seed, name)
-				}
-			})
+			if *listSeeds {
+				fmt.Println(name, seed)
+				return
+			}
+			t.Cleanup(func() { sayHowToRepeat(t, path.Base(name), seed) })
 			cryptotest.SetGlobalRandom(t, seed)
 			synctest.Test(t, func(t *testing.T) { test(t, seed) })
 		})
 		if seed == last {
 			return
 		}
+	}
+}
+
+func sayHowToRepeat(t *testing.T, world string, seed uint64) {
+	if *replayed { // the command prints itself
+		var memory runtime.MemStats
+		if runtime.ReadMemStats(&memory); memory.NumGC > 0 {
+			t.Log("this seed may not repeat, because it reached the memory limit and the garbage collector ran")
+		}
+	} else if t.Failed() {
+		t.Logf("to replay: go run ./tests/swarm/replay -seeds %d %s\n"+
+			"Go chose the order of goroutines in this run, so if the replay passes: %s=%[1]d go test -count=10 -failfast -run '^TestSwarm$/^%[2]s$' ./tests/swarm",
+			seed, world, seedVariable)
 	}
 }
 

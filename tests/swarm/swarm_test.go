@@ -68,21 +68,7 @@ var worlds = []struct {
 }
 
 // TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
-// Each seed draws its own mix of features.
-//
-// Functions, callbacks and handlers take time, and write numbered effects to a ledger. They check their lease only where the
-// manual tells users to. The ledger judges each effect when it is sent, as an unguarded resource would, and again behind a
-// guard. That guard crashes every few seconds, and then receives former leaders' writes first. Answers to calls, events and
-// routing tables must agree with what the leaders did. After the faults in mixed, routing, fleet and mesh, every router's
-// table must equal the registry.
-//
-// # Reading a failure
-//
-// A failure prints the rule and the scope's history, in which ! marks faults and commands. -v prints the whole history. Go
-// does not schedule goroutines repeatably, so repeat the seed with -count=10. Then write a fixed test for the cause.
-//
-// Each line of a history starts with the virtual time in seconds. A process's name gains an r with each restart and a d with
-// each deployment.
+// Each seed draws its own mix of features. docs/internals/swarm.md lists the rules, and explains how to replay a failure.
 func TestSwarm(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there

@@ -1,15 +1,17 @@
 // Command weave writes copies of source files with planted bugs in them, each to be turned on
 // by its name.
 //
-//	go run ./sim/plants/weave DIR [FILE.plant...]
+//	go run ./sim/plants/weave [-only] DIR [FILE.plant...]
 //
 // writes them to DIR; go build and go test use them instead of the tree's files with -overlay
-// DIR/overlay.json. They hold the plants of the tree and those of the named files.
+// DIR/overlay.json. They hold the plants of the tree and those of the named files, or with -only
+// just the latter.
 package main
 
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -22,11 +24,12 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: weave DIR [FILE.plant...]")
+	only := flag.Bool("only", false, "leave out the plants of sim/plants")
+	if flag.Parse(); flag.NArg() == 0 {
+		fmt.Fprintln(os.Stderr, "usage: weave [-only] DIR [FILE.plant...]")
 		os.Exit(64)
 	}
-	if err := weave(os.Args[1], os.Args[2:]); err != nil {
+	if err := weave(flag.Arg(0), flag.Args()[1:], *only); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -35,7 +38,7 @@ func main() {
 // wovenFile tells package plants that this is a build with plants.
 const wovenFile = "package plants\n\nfunc init() { woven = true }\n"
 
-func weave(dir string, own []string) error {
+func weave(dir string, own []string, only bool) error {
 	root, err := moduleRoot()
 	if err != nil {
 		return err
@@ -47,9 +50,12 @@ func weave(dir string, own []string) error {
 	if err != nil {
 		return err
 	}
+	if only {
+		all = nil
+	}
 	o := overlay{root: root, dir: dir, Replace: map[string]string{}}
 	for _, file := range own {
-		p, err := o.take(file)
+		p, err := o.take(file, !only)
 		if err != nil {
 			return err
 		}
@@ -72,8 +78,8 @@ type overlay struct {
 	Replace   map[string]string
 }
 
-// take adds a plant's file to those of the tree.
-func (o *overlay) take(file string) (plants.Plant, error) {
+// take reads a plant's file. If it is to be listed, [plants.All] returns it in the new build.
+func (o *overlay) take(file string, listed bool) (plants.Plant, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
 		return plants.Plant{}, err
@@ -85,8 +91,10 @@ func (o *overlay) take(file string) (plants.Plant, error) {
 	if filepath.Ext(file) != ".plant" {
 		return plants.Plant{}, fmt.Errorf("%s: want a file named NAME.plant", file)
 	}
-	if err := o.add(filepath.Join("sim/plants", filepath.Base(file)), string(text)); err != nil {
-		return plants.Plant{}, err
+	if listed {
+		if err := o.add(filepath.Join("sim/plants", filepath.Base(file)), string(text)); err != nil {
+			return plants.Plant{}, err
+		}
 	}
 	return plants.Parse(file, string(text))
 }

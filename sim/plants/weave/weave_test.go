@@ -110,7 +110,7 @@ func TestAPlantThatDoesNotFitIsRefused(t *testing.T) {
 // for it. The test passes without the plant and fails with it.
 func TestCoresTestsCatchTheirPlants(t *testing.T) {
 	dir := t.TempDir()
-	if err := weave(dir, nil); err != nil {
+	if err := weave(dir, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	packages := []string{"../../../core/replica", "../../../core/log/external", "../../../core/internal/direct"}
