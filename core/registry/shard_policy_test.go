@@ -146,3 +146,14 @@ func TestProtocol8StillTakesShardsFromAWorkerThatBeginsToHang(t *testing.T) {
 		t.Error("the worker is told not to back off")
 	}
 }
+
+func TestARepairedServiceStartsInSteps(t *testing.T) {
+	s := withShards(t, 24)
+	broken := s.workers("a", "")
+	s.pass(time.Minute)
+	s.answer("resign", broken...)
+	s.ok("close 2")
+	s.pass(time.Minute)
+	s.workers("b", "")
+	s.wantShares("b:8")
+}

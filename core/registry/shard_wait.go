@@ -25,7 +25,7 @@ func (b *ballot) waits(sc *scope, s *session) bool {
 
 // mayWait reports whether all responsive candidates of a shard are new, and its deadline has not passed.
 func (b *ballot) mayWait(sc *scope) bool {
-	return !b.handover && !sc.AwaitsRetry && !placement.Overdue(sc.waited(b.wallNs)) &&
+	return !b.handover && !placement.Overdue(sc.waited(b.wallNs)) &&
 		!b.g.canBeLed(sc, func(x *session) bool { return x.Noted || placement.Starting(age(x.Session, b.wallNs), b.g.isNode(x)) })
 }
 
