@@ -95,6 +95,7 @@ func (c *appCopy) changed(change *lease.MemberChange) {
 	switch change.Kind {
 	case lease.ChangeGained:
 		w.checkExclusive(t.Scope)
+		w.noteActing(c.Name, t.Session)
 		w.noteLeader(t.Scope)
 		w.After(pick(c.Rand, 0, between(c.Rand, 0, 8*c.ttl)), func() { w.checkEffect(t) })
 	case lease.ChangeSessionLost:

@@ -42,6 +42,7 @@ type entry struct {
 	parent *entry
 	jump   *entry // that began its term
 	at     int64
+	wallNs int64 // by the clock of its author
 	state  *transition.State
 }
 
@@ -111,7 +112,7 @@ func (w *World) follow(v *server, stored *store.Entry) {
 	w.tracef("%s appends entry %d on %s: %v", p.by.Name, stored.Index, v.Identity, summary(content.Commands))
 	out, err := v.registry().Apply(stored.Index, stored.Term, stored.Data)
 	must(err)
-	e := &entry{Entry: stored, parent: v.end, at: w.Now, state: transition.StateOf(v.shadow)}
+	e := &entry{Entry: stored, parent: v.end, at: w.Now, wallNs: content.WallNs, state: transition.StateOf(v.shadow)}
 	v.end, w.history.entries[string(e.Chain)] = e, e
 
 	if e.parent == nil || e.state.JumpedTo != e.parent.state.JumpedTo {

@@ -13,16 +13,22 @@ import (
 )
 
 type leaseChecks struct {
-	writtenAt map[core.Ack]int64      // when any server first had each renewal
+	writtenAt map[core.Ack]int64      // when any server first had each renewal; number 0 is the opening
 	misjudged map[core.SessionID]bool // closed as idle by a wrong clock
 	overlapTo int64                   // until then a broken assumption lets any leases overlap
+
+	// See checks_unrenewed.go.
+	acted, unrenewed map[memberSession]bool
 }
 
 // renewal holds the highest numbers of a session that a server has had.
 type renewal struct{ latest, beforeMark uint64 }
 
 func newLeaseChecks() leaseChecks {
-	return leaseChecks{writtenAt: map[core.Ack]int64{}, misjudged: map[core.SessionID]bool{}}
+	return leaseChecks{
+		writtenAt: map[core.Ack]int64{}, misjudged: map[core.SessionID]bool{},
+		acted: map[memberSession]bool{}, unrenewed: map[memberSession]bool{},
+	}
 }
 
 func (w *World) noteRenewal(v *server, id core.SessionID, number uint64) {
@@ -54,6 +60,7 @@ func (w *World) checkAck(c *appCopy, a *core.Ack) {
 		w.failf(check.ConfirmedRenewalProperty, "", "%s acknowledged keepalive %d of session %d, but has not read a usable log "+
 			"in which the session was responsive after that renewal was written", c.Name, a.Number, a.Session)
 	}
+	w.noteActing(c.Name, a.Session)
 }
 
 // checkView checks that a valid lease outlasts a restart of the store. A snapshot can hide that nothing was lost.
@@ -72,6 +79,9 @@ func (w *World) checkView(c *appCopy, v *core.View) {
 // checkLeaseRules checks the ends of sessions and of waits in a server's newest entry.
 func (w *World) checkLeaseRules(v *server, out *registry.Outcome) {
 	e := v.end
+	for _, id := range out.Sessions {
+		w.noteRenewal(v, id, 0)
+	}
 	for _, sc := range e.parent.state.Scopes {
 		if sc.Ask.GetFinal() {
 			w.progress.byName[e.parent.session(core.SessionID(sc.Leader)).MemberId].seen.evictedAt = w.Now
@@ -127,6 +137,8 @@ func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDeci
 		w.probe(ProbeExpiry)
 		if age := w.since(v.end.jump.at); w.episode != nil && s.Noted {
 			w.episode.checkExpiry(id)
+		} else if w.endsByOneClock(v, s) {
+			w.noteEndedByOneClock(memberSession{s.MemberId, id})
 		} else if age < ttl {
 			w.failf(check.CountedSilenceProperty, "", "session %d expired %v after a jump, and has a TTL of %v", id, age, ttl)
 		} else if s.SuspendedAt != 0 {

@@ -230,6 +230,7 @@ func (k *takeCall) leave() {
 func (k *takeCall) start() {
 	k.w.tracef("call %s starts on %s under fence %d", k.id, k.scope, k.token.Fence)
 	k.checkStart(k)
+	k.w.noteActing(k.c.Name, k.token.Session)
 	k.state, k.due = working, k.wakeIn(between(k.c.Rand, 0, pick(k.c.Rand, 20*ms, maxWork, maxWork)))
 }
 
