@@ -1,8 +1,10 @@
 package routefeed
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +75,37 @@ func FuzzBatch(f *testing.F) {
 			t.Errorf("a refused batch has changed %d routes", len(have))
 		}
 	})
+}
+
+// In a stream, R is a reset, and S, P and U are the other kinds of batches, each with its revision and one scope. A bar ends a
+// stream. The result has each request's revision and snapshot_after, and each update, with ! if it replaces the table.
+func TestAReaderResumesAnInterruptedStream(t *testing.T) {
+	kinds := map[byte]controlpb.RouteBatchKind{'R': kindReset, 'S': kindSnapshot, 'P': kindPartial, 'U': kindUpdate}
+	for streams, want := range map[string]string{
+		"R0- S1a P2b U2c U3d |":         "!abc d from3",
+		"U1a P2b | U3c":                 "a from1 c",
+		"R0- S5a | S3b | S7c P8d | U9e": "from5a from3b from3c !abce",
+		"U1a R0- | R0- S2b U2c":         "a from0 !bc",
+		"R0- S1a | R0- S2b | U2c":       "from1a from2b !bc",
+	} {
+		var got []string
+		r := &Reader{Apply: func(u Update) {
+			text := map[bool]string{true: "!"}[u.Replaces]
+			for _, c := range slices.Concat(u.Parts...) {
+				text += c.Scope
+			}
+			got = append(got, text)
+		}}
+		for b := range strings.FieldsSeq(streams) {
+			if b == "|" {
+				request := r.Resume("")
+				got = append(got, fmt.Sprint("from", request.FromRevision, request.SnapshotAfter))
+			} else if err := r.Batch(&controlpb.RouteBatch{Kind: kinds[b[0]], Revision: uint64(b[1] - '0'), Routes: []*controlpb.Route{{Suffix: b[2:]}}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %s, want %s", streams, got, want)
+		}
+	}
 }
