@@ -30,6 +30,7 @@ type checks struct {
 	restChanges map[string]bool            // by request id
 
 	shadow   shadow
+	loads    loads
 	silence  silence
 	renewals leaseRenewals
 	versions versions

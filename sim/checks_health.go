@@ -57,6 +57,7 @@ type term struct {
 
 func (w *World) healthChanged() {
 	if w.Now > 0 && !w.Over {
+		w.workersChanged()
 		w.driver.healthChanged()
 	}
 }

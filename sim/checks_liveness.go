@@ -69,6 +69,13 @@ func (w *World) checkUnled() {
 	}
 }
 
+// noteLed tells ElectionSLA about a leadership that may be too short for any sample to see.
+func (w *World) noteLed(scope string) {
+	if w.checks.sla != nil {
+		w.checks.sla.Sample(w.Now, scope, true, never, 0)
+	}
+}
+
 // owedSince returns since when a scope should have a leader, and within which time. The member that can lead it soonest decides.
 func (w *World) owedSince(s *declared) (since int64, within time.Duration) {
 	ref := &w.checks.reference

@@ -26,7 +26,7 @@ func (w *World) checkVacancies() {
 	}
 	for _, sc := range transition.OwedShards(state, w.scenario.Limits) {
 		v := vacancy{c.reference.scopes[sc.Spec.Id], sc.Fence}
-		if c.vacant[v] += sampleEvery; c.vacant[v] > w.scenario.electionWindow() {
+		if c.vacant[v] += sampleEvery; c.vacant[v] > w.scenario.electionWindow()+transition.SecondWait(sc) {
 			c.failf(check.VacancyDeadlineProperty, sc.Spec.Id, "%s is still vacant after %v with candidates that have room", sc.Spec.Id, c.vacant[v])
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
@@ -38,13 +39,28 @@ func isShard(scope string) bool { return strings.HasPrefix(scope, core.KindShard
 type tries struct {
 	count, life int
 	beganAt     int64 // of the latest
+	preparedAt  int64 // when its latest try to prepare began
+	excused     bool  // it has hung together with over a third of the workers
+}
+
+// checkPrepare is called when a member is to prepare for a scope. A failed Prepare costs no call, so its pauses need not grow.
+func (w *World) checkPrepare(m *member, scope string) {
+	switch pause := time.Duration(w.Now - m.tries.preparedAt); {
+	case m.app.defect != failsPreparing && m.app.defect != hangsPreparing:
+		w.checkOffer(m, scope)
+	case m.app.defect == hangsPreparing || !isShard(scope) || !w.scenario.onlyReleasesFail() || pause < sec: // the same try goes on
+	case m.tries.preparedAt != 0 && pause < tryLasts:
+		w.checks.failf(check.BadReleaseProperty, scope, "%s %s, and is asked for %s only %v after its last try", m.processName(), m.app.defect, scope, pause)
+	default:
+		m.tries.preparedAt = w.Now
+	}
 }
 
 // checkOffer is called when a member is to prepare for a scope, or has gained it. The pauses between the tries of a broken
 // worker must grow. A worker that keeps dying has one try in each life.
 func (w *World) checkOffer(m *member, scope string) {
 	t, pause := &m.tries, time.Duration(w.Now-m.tries.beganAt)
-	endless := m.app.defect == hangsOpening || m.app.defect == beginsToHang // its first try never ends
+	endless := m.app.defect.hangs() // its first try never ends
 	if m.app.defect == "" || endless || !isShard(scope) || !w.scenario.onlyReleasesFail() {
 		return
 	}
@@ -54,13 +70,16 @@ func (w *World) checkOffer(m *member, scope string) {
 	if least := sec << min(t.count, 8); t.count > 0 && pause < least {
 		w.checks.failf(check.BadReleaseProperty, scope, "%s %s, and is offered %s only %v after try %d", m.processName(), m.app.defect, scope, pause, t.count)
 	}
-	*t = tries{t.count + 1, m.Incarnation, w.Now}
+	t.count, t.life, t.beganAt = t.count+1, m.Incarnation, w.Now
 }
 
 // checkFirstSteps checks that a worker which opens nothing leads no more than its first step of each set.
 func (w *World) checkFirstSteps() {
 	for _, m := range w.members {
 		if m.app.defect == "" || m.app.defect == keepsDying || m.app.defect == beginsToHang || !m.Up || !w.scenario.onlyReleasesFail() {
+			continue
+		}
+		if m.tries.excused = m.tries.excused || m.app.defect.hangs() && w.tooManyHang(); m.tries.excused {
 			continue
 		}
 		ref, led := &w.checks.reference, map[string]int{}
@@ -73,6 +92,12 @@ func (w *World) checkFirstSteps() {
 			}
 		}
 	}
+}
+
+// tooManyHang reports whether over a third of the running workers, rounded up, hang.
+func (w *World) tooManyHang() bool {
+	running := lists.Count(w.members, func(m *member) bool { return m.Up })
+	return lists.Count(w.members, func(m *member) bool { return m.Up && m.app.defect.hangs() }) > transition.Third(running)
 }
 
 // checkSpread checks, at the end of a run, that all shards are open and have stopped moving, and that every worker, repaired

@@ -57,6 +57,9 @@ func newDirectRun(o *Options, t *trace) *directRun {
 func (d *directRun) play() Report {
 	w, started := d.w, time.Now()
 	w.At(int64(w.nemesis.left()), func() { w.nemesis.over = true })
+	if left := w.nemesis.left(); w.scenario.Workload.OpenMax > 0 && w.seed%3 == 0 { // the fleet's faults do not reach the workers
+		w.At(int64(left/3), func() { w.nemesis.failLoads(left / 2) })
+	}
 	if w.workload.rng.IntN(3) > 0 { // some rules matter only while nobody appends
 		w.workload.operate()
 	}

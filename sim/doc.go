@@ -55,7 +55,10 @@
 //   - Only the first member has several processes, and only one of them gossips.
 //   - A member that keeps changing its candidacies does not also repeat them, which could delay its resignations
 //     indefinitely.
-//   - BadRelease and SpreadSets need the scenario bad-releases, in which nothing else fails.
+//   - BadRelease and SpreadSets need the scenario bad-releases, in which nothing else fails. BoundedMoves also runs in
+//     slow-workers and failing-loads.
+//   - transition does not repeat the placement policy, so it accepts any election that ranks the healthy workers correctly
+//     and breaks no promise. Recorded logs guard the admission rules of protocols 7 and 8.
 //   - transition and VacancyDeadline skip worlds with over 200 scopes and members. Within an entry, transition skips the
 //     commands beside a split-brain report, and those that run while a stopping leader is yet to be asked.
 //   - A take on a cluster is sent as a command, without the API's choice between taking and campaigning.

@@ -12,6 +12,7 @@ type nemesis struct {
 	over     bool // the quiet part has begun
 	undo     []func()
 	restarts int // of members in turn
+	outages  int // of the workers' own database, during which every load fails
 	triggers
 }
 

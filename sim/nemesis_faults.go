@@ -40,6 +40,7 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"member-stalls":           func(n *nemesis, d time.Duration) { m := n.anyMember(); n.stall(&m.process, &m.slow, d) },
 	"depose-coordinator":      (*nemesis).deposeCoordinator,
 	"bad-release":             (*nemesis).releaseBadly,
+	"loads-fail":              (*nemesis).failLoads,
 	"zone-flaps":              (*nemesis).flapZone,
 	"storm":                   (*nemesis).storm,
 	"slow-disk":               func(n *nemesis, d time.Duration) { n.slowDisk(n.anyReplica(), d) },

@@ -39,7 +39,7 @@ func Scenarios() []Scenario {
 		stuckHolders(), evictions(), greedyMember(), noGossip(), gossipLies(), nodeChurn(), lostDisks(), storeFaults(), storeRestarts(), storeFailOvers(), storeQuickFailOvers(), storeLostWrites(),
 		damagedDisks(), rolledBackDisks(), restores(),
 		pendingRequests(), distantReplicas(), jobs(), witnessedExits(), coordinators(), assignedTasks(), parkedScopes(), shardedService(), flappingZones(), lateRequests(),
-		fullWorkers(), restartingWorkers(), fewWorkers(), absentWorkers(), badReleases(),
+		fullWorkers(), restartingWorkers(), fewWorkers(), absentWorkers(), badReleases(), slowWorkers(), failingLoads(), upgradedWorkers(),
 	}
 }
 

@@ -83,6 +83,7 @@ func (a *app) changed(c *lease.MemberChange) {
 		}
 		m.w.driver.gained(m, c.Token)
 		m.w.checkOffer(m, c.Token.Scope)
+		m.w.checkLoads(c.Token.Scope)
 		a.open(c.Token)
 		a.known = append(a.known, c.Token)
 		if len(a.known) > maxKnown {
@@ -99,7 +100,7 @@ func (a *app) changed(c *lease.MemberChange) {
 	case lease.ChangeFinished:
 		a.runAnswered(c)
 	case lease.ChangePrepare:
-		m.w.checkOffer(m, c.Token.Scope)
+		m.w.checkPrepare(m, c.Token.Scope)
 		a.prepare(c.Token)
 	case lease.ChangeAsked:
 		m.w.tracef(c.Token.Scope, "%s is asked for %s under fence %d", m.processName(), c.Token.Scope, c.Token.Fence)

@@ -5,10 +5,11 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // With [Workload.OpenMax], members are workers: they take time to open each shard, and report it. The fault bad-release gives a
-// worker a defect.
+// worker a defect, and loads-fail makes the loads of all workers fail.
 
 // defect is what is wrong with a worker's release.
 type defect string
@@ -22,6 +23,8 @@ const (
 	beginsToHang   defect = "has served shards, and now hangs when it opens one"
 )
 
+func (d defect) hangs() bool { return d == hangsOpening || d == hangsPreparing || d == beginsToHang }
+
 // soundWorkers is how many members never get a bad release.
 const soundWorkers = 2
 
@@ -29,6 +32,10 @@ func mixWorkers(m *mix) {
 	m.Workload.OpenMax, m.SecondSet = Duration(pick(m.rng, 20*ms, 300*ms, 2*sec, 15*sec)), m.chance(50)
 	m.Scopes, m.ViewBytes = max(m.Scopes, 10+m.rng.IntN(12)), max(m.ViewBytes, 2_000)
 	m.some(70, fault("bad-release", 6*sec, 5*sec, 25*sec))
+	m.some(35, fault("loads-fail", 12*sec, 3*sec, 20*sec))
+	if m.FirstProtocol != 0 && m.chance(60) { // workers report only if they start under this protocol or a later one
+		m.FirstProtocol = transition.ReportRules
+	}
 }
 
 func badReleases() Scenario {
@@ -37,6 +44,32 @@ func badReleases() Scenario {
 	s.Duration, s.Quiet = Duration(100*sec+recoversWithin), Duration(recoversWithin)
 	s.Workload = Workload{OpenMax: Duration(300 * ms), FinishMax: Duration(100 * ms)}
 	s.Faults = []FaultRate{fault("bad-release", 25*sec, 20*sec, 80*sec)}
+	return s
+}
+
+func slowWorkers() Scenario {
+	s := badReleases()
+	s.Name, s.About = "slow-workers", "healthy workers take up to 40 s to open a shard, while they shut down and crash"
+	s.Duration, s.Quiet = Duration(150*sec), Duration(50*sec)
+	s.Workload.OpenMax, s.Workload.ShutdownEvery = Duration(40*sec), Duration(50*sec)
+	s.Faults = []FaultRate{fault("member-crash", 40*sec, 0, 0)}
+	return s
+}
+
+func failingLoads() Scenario {
+	s := badReleases()
+	s.Name, s.About = "failing-loads", "every load fails for a while, as if the workers' database were down, and workers crash"
+	s.Scopes, s.Duration, s.Quiet = 30, Duration(80*sec), Duration(20*sec)
+	s.Faults = []FaultRate{fault("loads-fail", 20*sec, 10*sec, 40*sec), fault("member-crash", 15*sec, 0, 0)}
+	return s
+}
+
+func upgradedWorkers() Scenario {
+	s := shardedService()
+	s.Name, s.About = "upgraded-workers", "the nodes are upgraded from protocol 8 while workers hang, fail and are drained"
+	s.FirstProtocol, s.Members, s.Capacity, s.Duration = transition.ReportRules, 5, 0, Duration(70*sec)
+	s.Workload.UpgradeEvery, s.Workload.OpenMax = Duration(6*sec), Duration(sec)
+	s.Faults = []FaultRate{fault("bad-release", 6*sec, 10*sec, 30*sec), fault("loads-fail", 30*sec, 2*sec, 10*sec)}
 	return s
 }
 
@@ -75,6 +108,12 @@ func (n *nemesis) releaseBadly(d time.Duration) {
 	})
 }
 
+// failLoads makes every load fail for d.
+func (n *nemesis) failLoads(d time.Duration) {
+	n.outages++
+	n.lasting(d, func() { n.outages-- })
+}
+
 // beginWorker gives a new process the defect of its release. Direct mode has no releases, so some copies are broken for a while.
 func (a *app) beginWorker() {
 	m, w, life := a.m, a.m.w, a.m.Incarnation
@@ -102,6 +141,18 @@ func (a *app) decline(t core.Token, after time.Duration) {
 	})
 }
 
+// failToOpen gives a shard up unopened. Unless all are alike, one worker in four is of a release that always backs off.
+func (a *app) failToOpen(t core.Token) {
+	m := a.m
+	m.w.probe("shard failed to open")
+	if !m.core.PacedRetry(t.Scope, t.Fence) || !m.w.scenario.Uniform && m.index%4 == 3 {
+		a.rest(t.Scope, 2*sec)
+		return
+	}
+	m.w.noteLed(t.Scope)
+	a.giveUp(t)
+}
+
 // open opens a scope that the member has gained, if that is a shard.
 func (a *app) open(t core.Token) {
 	m := a.m
@@ -112,12 +163,11 @@ func (a *app) open(t core.Token) {
 		if now, _ := m.believes(t.Scope); now.Fence != t.Fence {
 			return
 		}
-		switch a.defect {
-		case hangsOpening, hangsPreparing, beginsToHang:
+		switch {
+		case a.defect.hangs():
 			a.after(2*sec, func() { a.open(t) })
-		case failsOpening, failsPreparing:
-			m.w.probe("shard failed to open")
-			a.rest(t.Scope, 2*sec)
+		case a.defect == failsOpening, a.defect == failsPreparing, m.w.nemesis.outages > 0:
+			a.failToOpen(t)
 		default:
 			m.w.probe("shard opened")
 			m.w.tracef(t.Scope, "%s has opened %s", m.processName(), t.Scope)

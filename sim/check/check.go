@@ -111,12 +111,19 @@ const (
 	// AdmissionProperty is broken when a worker gets a shard that its reports have not earned, or its failures are miscounted.
 	AdmissionProperty Property = "Admission"
 	// BadReleaseProperty is broken when a broken worker gets more than its first step, or is not tried ever more rarely, although
-	// healthy workers have room.
+	// healthy workers have room. It excuses a hang in over a third of the workers, or in one that has opened shards.
 	BadReleaseProperty Property = "BadRelease"
+	// FairShareProperty is broken when a worker is given a shard beyond twice its fair share, although no worker fails and another
+	// is as good.
+	FairShareProperty Property = "FairShare"
+	// KeptLoadProperty is broken when rebalancing interrupts a load at a worker that has opened a shard.
+	KeptLoadProperty Property = "KeptLoad"
+	// BoundedMovesProperty is broken when a shard keeps moving although the workers do not change, or a failed one is tried too often.
+	BoundedMovesProperty Property = "BoundedMoves"
 	// SpreadSetsProperty is broken when, long after the last repair, a worker lacks its share of a set, or shards still move.
 	SpreadSetsProperty Property = "SpreadSets"
 	// VacancyDeadlineProperty is broken when a shard stays vacant for an election window, although it has candidates with room.
-	// They may come and go meanwhile.
+	// They may come and go meanwhile, and may all have failed to open it.
 	VacancyDeadlineProperty Property = "VacancyDeadline"
 	// FormerOwnerProperty is broken when a shard forgets its former owner, or passes it over without a reason.
 	FormerOwnerProperty Property = "FormerOwner"

@@ -17,14 +17,14 @@ import (
 )
 
 // A registry starts at directProtocol, unless a copy of an earlier release creates it.
-const oldProtocol, previousProtocol, directProtocol = 5, 8, 9
+const oldProtocol, directProtocol = 5, 9
 
 // oldVersion returns the protocol of the world's old copies.
 func (w *World) oldVersion() uint32 {
-	if w.options.Seed%2 == 0 && w.episode == nil {
-		return previousProtocol
+	if w.episode != nil {
+		return oldProtocol
 	}
-	return oldProtocol
+	return []uint32{8, oldProtocol, 7, oldProtocol}[w.options.Seed%4]
 }
 
 // history holds every entry that any server has accepted. Lost writes make it a tree.

@@ -113,6 +113,9 @@ func (w *World) checkLeaders() {
 		if transition.MayWait(w.primary.end.state, sc) {
 			limit += core.ColdStart + sec
 		}
+		if sc.Retries > 0 { // checkVacancies bounds each wait, and a try may end before a sample sees it
+			d.number, limit = sc.Fence, limit+core.DefaultMaxElectionWindow
+		}
 		if candidate > 0 && w.primary.end.state.ScopeCordons[id] == nil {
 			w.owe(d, min(candidate, w.calm()), limit)
 		}
@@ -127,7 +130,7 @@ func (w *World) checkVacancies() {
 	}
 	for _, sc := range transition.OwedShards(state, registry.Limits{}) {
 		d := debt{check.VacancyDeadlineProperty, sc.Spec.Id, "a shard with candidates has been vacant", sc.Fence}
-		w.owe(d, w.watched(), core.DefaultMaxElectionWindow+w.mix.skew)
+		w.owe(d, w.watched(), core.DefaultMaxElectionWindow+transition.SecondWait(sc)+w.mix.skew)
 	}
 }
 

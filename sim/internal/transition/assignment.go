@@ -91,9 +91,17 @@ func (s *Step) checkAssigned(c *logpb.Assign, a *logpb.Assignment, had, sc *logp
 		s.want(same(was, now), id, "changed an assignment that it only repeats")
 	case now != nil:
 		s.want(now.Coordinator.GetFence() == c.Coordinator.Fence && sameLimit(now.WithinNs, c.WithinNs), id, "left {%v}", sc)
-		s.want(!s.owesAssignee(sc) || s.After.isShard(sc) && s.freesRoom(), id, "did not start the handover of %s", id)
+		s.want(!s.owesAssignee(sc) || s.After.isShard(sc) && s.freesRoom() || s.relievesAssignee(sc), id, "did not start the handover of %s", id)
 	}
 	return changes
+}
+
+// relievesAssignee reports whether the entry ends a preparation of a scope's assignee, which may have been busy until then.
+func (s *Step) relievesAssignee(sc *logpb.Scope) bool {
+	return slices.ContainsFunc(s.Before.Scopes, func(had *logpb.Scope) bool {
+		x := s.Before.session(had.Ask.GetPreparing())
+		return x != nil && IsAssignee(x, sc.Assigned) && s.After.scope(had.Spec.Id).GetAsk().GetPreparing() != x.Id
+	})
 }
 
 func sameLimit(a, b *int64) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }
@@ -183,7 +191,7 @@ func (s *Step) checkAssigneeFollows(had, sc *logpb.Scope) {
 	}
 	for _, x := range s.After.Sessions {
 		able := x.Id != had.Leader && !x.Noted && s.canTake(x, sc)
-		if able && x.Id == had.Ask.ToSession && IsAssignee(x, sc.Assigned) {
+		if able && s.promised(had.Ask, x) && IsAssignee(x, sc.Assigned) {
 			s.Fail(check.KeptAssignmentProperty, sc.Spec.Id, "%s was handed over for session %d, and session %d got it", sc.Spec.Id, x.Id, sc.Leader)
 		}
 	}

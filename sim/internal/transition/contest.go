@@ -2,6 +2,7 @@ package transition
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -19,7 +20,7 @@ type contest struct {
 	leaders map[string]uint64 // by scope, where the entry has changed the leader so far
 	// incumbent is the leader if the scope still has one, as in a fast failover.
 	incumbent *logpb.Session
-	unearned  map[uint64]bool // by session; see findUnearned
+	skipped   map[uint64]bool // by session; see mayBeSkipped
 }
 
 // stable reports whether a session is stable. All are in the zone that a scope has not left yet.
@@ -98,28 +99,46 @@ func (c *contest) runnerUp(winner *logpb.Session, recorded core.Details) (best *
 				continue
 			}
 		}
-		if x != winner && c.After.eligible(x, c.scope) && !c.full(led) && !c.atCapacity(x) && !c.avoids(x) && (best == nil || c.compare(x, best).order < 0) {
+		if x != winner && c.After.eligible(x, c.scope) && !c.full(led) && !c.atCapacity(x) && !c.skipped[x.Id] && (best == nil || c.compare(x, best).order < 0) {
 			best = x
 		}
 	}
 	return best
 }
 
-// check checks that the winner ranks first, and that the record names the runner-up and what separates the two.
+// check checks the election that a record describes.
 func (c *contest) check(r *core.Record, winner *logpb.Session) {
-	d, want, over := core.DetailsOf(r), core.BasisOnlyCandidate, ""
-	if c.roomIsUnclear() || c.failureIsUnclear() {
-		return
-	}
-	if c.unearned = c.findUnearned(); c.unearned[winner.Id] {
-		c.Fail(check.AdmissionProperty, r.Scope, "revision %d gives %s to session %d, which has %+v, although a healthier one has room",
-			r.Revision, r.Scope, winner.Id, c.holding(winner))
+	if c.roomIsUnclear() {
 		return
 	}
 	if c.After.awaitsResponse(winner, c.scope) && !c.anyAble(func(*logpb.Session) bool { return true }) {
 		c.Fail(check.EligibleOnlyProperty, r.Scope, "revision %d passes %s on among unresponsive sessions", r.Revision, r.Scope)
 	}
 	c.checkColdStart(winner)
+	c.checkContained(winner)
+	c.checkShare(winner, c.holding(winner).all(), func(x *logpb.Session) bool { return c.able(x) && (c.incumbent == nil || c.entitled(x)) })
+	c.skipped = c.mayBeSkipped(winner)
+	if !slices.ContainsFunc(c.After.Sessions, func(x *logpb.Session) bool { return c.explainedBy(x, r, winner) }) {
+		c.checkRanking(r, winner)
+	}
+}
+
+// explainedBy reports whether the record names a runner-up that the policy could have skipped, and is right if it has not.
+func (c *contest) explainedBy(x *logpb.Session, r *core.Record, winner *logpb.Session) bool {
+	if !c.skipped[x.Id] || core.DetailsOf(r).RunnerUp != core.ProcessID(x.MemberId, x.Process) {
+		return false
+	}
+	right, step, with := true, *c.Step, *c
+	step.Fail = func(check.Property, string, string, ...any) { right = false }
+	with.Step, with.skipped = &step, maps.Clone(c.skipped)
+	delete(with.skipped, x.Id)
+	with.checkRanking(r, winner)
+	return right
+}
+
+// checkRanking checks that the winner ranks first, and that the record names the runner-up and what separates the two.
+func (c *contest) checkRanking(r *core.Record, winner *logpb.Session) {
+	d, want, over := core.DetailsOf(r), core.BasisOnlyCandidate, ""
 	if c.checkFormerOwner(d, winner) {
 		return
 	}

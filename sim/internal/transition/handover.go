@@ -63,7 +63,7 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		return
 	}
 	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.drained(b.leader(had)) || s.drainLacksRoom(had)) ||
-		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had))
+		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had) || b.keepsLoading(had))
 	if s.accepted(id, refusal{impossible || outdated, core.CodeConflict}) {
 		s.checkAsked(c, had, sc)
 	}
@@ -111,7 +111,7 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 // checkPreparer checks that a handover without a named successor waits for a session that can follow, if all of them prepare.
 func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
 	b, some, all := s.Before, false, true
-	strangers, _ := s.heirs(b, had)
+	strangers := s.heirs(b, had)
 	for _, x := range b.Sessions {
 		follows := (b.relieves(x, had) || b.RulesVersion >= shardRules && len(strangers) == 0 && x.Id != had.Leader) && s.canFollow(x, had)
 		some, all = some || follows && !x.Noted, all && (!follows || x.Prepares)
@@ -133,6 +133,8 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 			s.checkPassedOver(had)
 		} else if s.calledOff(had, x) {
 			s.want(ask == nil || had.Leaving, id, "goes on with a move to a zone that is not stable: {%v}", ask)
+		} else if had.Ask.Reason == core.AskRebalance && s.Before.keepsLoading(had) {
+			s.want(ask == nil || had.Leaving, id, "goes on with a move that would interrupt a load: {%v}", ask)
 		} else if s.canFollow(x, had) && s.hasRoom(s.After, x, had) {
 			s.want(ask != nil && ask.Preparing == 0 && ask.ToMember == x.MemberId && ask.ToSession == x.Id && ask.SinceNs == s.WallNs &&
 				(ask.WithinNs == nil || ask.Final || ask.UntilNs == s.WallNs+*ask.WithinNs), id, "did not ask the leader from now on: {%v}", ask)
@@ -225,8 +227,7 @@ func (s *Step) checkDrained(had, sc *logpb.Scope, within *int64) {
 		})
 		asked := sc.GetAsk().GetReason() == core.AskDrain
 		if asked && !movable && within != nil && *within == 0 { // such a drain ends the preparations, which frees their room
-			heirs, _ := s.heirs(s.After, sc)
-			movable = len(heirs) > 0
+			movable = len(s.heirs(s.After, sc)) > 0
 		}
 		s.want(movable == asked || movable && s.drainMayWait(sc), id, "must ask for %s if and only if it can move", id)
 	}

@@ -29,11 +29,9 @@ func OwedMoves(at *State, wallNs int64, limits registry.Limits, rebalances bool)
 			continue
 		case s.owesAssignee(sc):
 			move.Why, move.Property = "its assignee can lead it", check.MetAssignmentProperty
-		case at.drained(at.leader(sc)) && s.anyTaker(sc, func(x *logpb.Session) bool {
-			return at.relieves(x, sc) && !at.preparesMost(x, sc) && s.doubtAt(at, x, sc) == noDoubt
-		}):
+		case at.drained(at.leader(sc)) && !s.mayAwaitHeir(at, sc) && s.anyTaker(sc, func(x *logpb.Session) bool { return at.relieves(x, sc) }):
 			move.Why = "its leader is drained, and another session can lead it"
-		case rebalances && s.owesZone(sc):
+		case rebalances && !at.keepsLoading(sc) && s.owesZone(sc):
 			move.Why = "a stable session in a better zone can lead it"
 		default:
 			continue
@@ -73,7 +71,7 @@ func (s *State) expected(x *logpb.Session) int {
 func (s *Step) owesAssignee(sc *logpb.Scope) bool {
 	return s.After.unmet(sc) && s.mayOptimize(sc) && !s.After.drained(s.After.leader(sc)) &&
 		s.anyTaker(sc, func(x *logpb.Session) bool {
-			return IsAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) && !s.After.busy(x) && s.beyondStep(x, sc) < 0
+			return IsAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) && !s.After.busy(x) && s.mustReceive(x, sc)
 		})
 }
 
@@ -96,7 +94,7 @@ func (s *Step) owesZone(sc *logpb.Scope) bool {
 		backsOff := slices.ContainsFunc(a.Scopes, func(o *logpb.Scope) bool { return slices.Contains(o.Rests, x.Id) })
 		better := ZoneRank(x, p) < ZoneRank(leader, p) || noWorse(x, leader, sc) && s.spreadsBetter(x, sc)
 		return better && Stable(x, p, s.WallNs) && x.Id != sc.ResignedBy && !backsOff && !s.anyTaker(sc, func(x *logpb.Session) bool {
-			return s.beyondStep(x, sc) >= 0 || a.preparesMost(x, sc)
+			return !s.mustReceive(x, sc)
 		})
 	})
 }

@@ -46,6 +46,16 @@ func (s *Step) checkRequestKept(had, sc *logpb.Scope) {
 	}
 }
 
+// promised reports whether a request has chosen a session, and has not ended its preparation early.
+func (s *Step) promised(ask *logpb.Ask, x *logpb.Session) bool {
+	return x.Id == ask.ToSession && (!s.Before.session(x.Id).GetUnprepared() || ask.Preparing == 0 && !ask.Final)
+}
+
+// preferable reports whether the placement policy has no reason to skip a session for a scope that was resigned.
+func (s *Step) preferable(x *logpb.Session, sc *logpb.Scope) bool {
+	return s.healthyAt(s.After, x, sc) && (!s.After.byPolicy(sc) || !x.Resumed || s.age(x) >= core.ColdStart)
+}
+
 // checkHandedOver checks who follows a leader that has resigned on request. That is the named member if it is responsive,
 // or else another responsive session. The former leader comes next, and unresponsive sessions come last.
 func (s *Step) checkHandedOver(had, sc *logpb.Scope) {
@@ -60,8 +70,8 @@ func (s *Step) checkHandedOver(had, sc *logpb.Scope) {
 		}
 		named := x.MemberId == ask.ToMember && x.Id != had.Leader && ask.Reason != core.AskAssign // checkAssigneeFollows checks those
 		passedOver := winner.MemberId != ask.ToMember && (named || winner.Id == had.Leader && x != winner)
-		chosen := named && (ask.Named || x.Id == ask.ToSession) || ask.Reason == core.AskTransfer && winner.Id == had.Leader
-		if winner.Noted || passedOver && !mayCallOff && (chosen || s.doubtAt(s.After, x, sc) == noDoubt) {
+		chosen := named && (ask.Named || s.promised(ask, x)) || ask.Reason == core.AskTransfer && winner.Id == had.Leader
+		if winner.Noted || passedOver && !mayCallOff && (chosen || s.preferable(x, sc)) {
 			s.Fail(check.OrderlyHandOverProperty, sc.Spec.Id, "revision %d answers the request {%v} for %s with session %d, although %d is responsive",
 				s.After.Revision, ask, sc.Spec.Id, winner.Id, x.Id)
 		}

@@ -2,229 +2,111 @@ package transition
 
 import (
 	"slices"
-	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// FirstStep is how many shards of a set a worker gets before it has opened one.
-const FirstStep = 2
+// These checks do not repeat the placement policy. They require that healthy workers take part in every election, and that the
+// winner breaks no promise of docs/build/placement.md. The policy may admit or skip any other worker.
 
-// SetOf returns the set to which a shard belongs.
-func SetOf(spec *logpb.ScopeSpec) string { return spec.Labels[core.LabelNamespace] }
-
-func sameSet(a, b *logpb.Scope) bool {
-	return a.GetSpec().GetKind() == core.KindShard && SetOf(a.Spec) == SetOf(b.Spec)
+// mayBeRestart reports whether a session joined while the lease ran out of a young process that the entry expires.
+func (c *contest) mayBeRestart(x *logpb.Session) bool {
+	dead := c.Before.session(c.command.GetKeeper().GetSession())
+	return c.command.GetKeeper().GetKind() == logpb.KeeperDecision_KIND_EXPIRE && dead != nil && !x.Resumed && x.Id > dead.Id &&
+		c.age(dead)-ttl(dead) < core.Probation && c.age(x) < ttl(dead)
 }
 
-// reports says whether a session has promised to report a shard.
-func reports(x *logpb.Session, sc *logpb.Scope) bool {
-	return sc.Spec.Kind == core.KindShard &&
-		slices.ContainsFunc(x.GetStands(), func(st *logpb.Stand) bool { return st.Reports && Selects(st.Selector, sc.Spec) })
+// entitled reports whether nothing but its share could keep a session out of the election.
+func (c *contest) entitled(x *logpb.Session) bool {
+	had := c.Before.scope(c.scope.Spec.Id)
+	displaced := x.Id == had.GetLeader() && had.Ask.GetReason() == core.AskTransfer || c.incumbent != nil && x.Id == c.last
+	comesBack := x.Resumed && c.age(x) < core.ColdStart || c.After.hasPredecessor(x)
+	return c.healthy(x, c.scope, c.holding(x)) && !displaced && !c.mayBeRestart(x) && (!comesBack || c.incumbent == nil && owns(x, c.scope)) &&
+		(c.incumbent == nil || !slices.Contains(had.Ask.GetLate(), x.Id))
 }
 
-func reportsAny(x *logpb.Session) bool {
-	return slices.ContainsFunc(x.GetStands(), (*logpb.Stand).GetReports)
-}
-
-// holding counts the shards of one set that a session serves, and those that it is opening or is about to get.
-type holding struct {
-	open, pending int
-	hangs         bool
-}
-
-func (h *holding) count(x *logpb.Session, leader, receiver uint64, opening bool) {
-	if receiver == x.Id {
-		h.pending++
+// mayBeSkipped returns the sessions that the policy may have kept out of the election.
+func (c *contest) mayBeSkipped(winner *logpb.Session) map[uint64]bool {
+	if !c.After.pooled(c.scope) {
+		return nil
 	}
-	if leader == x.Id && opening {
-		h.pending++
-	} else if leader == x.Id {
-		h.open++
+	skipped := map[uint64]bool{}
+	for _, x := range c.After.Sessions {
+		skipped[x.Id] = x != winner && (!c.entitled(x) || c.After.atLimit(x, c.scope, c.holding(x).all()) && !c.wantedMore(x, winner))
+	}
+	return skipped
+}
+
+// wantedMore reports whether x ranks before y for a reason that comes before load.
+func (c *contest) wantedMore(x, y *logpb.Session) bool {
+	by := c.compare(x, y)
+	return by.order < 0 && !slices.Contains([]core.Basis{core.BasisLoad, core.BasisMemberID, core.BasisNewerSession}, by.basis)
+}
+
+// checkContained checks that a shard does not go to a worker that is paused, may hang or has just died, while a healthy one has room.
+func (c *contest) checkContained(x *logpb.Session) {
+	sc := c.scope
+	if !c.After.byPolicy(sc) || c.mayWait() || c.Before.scope(sc.Spec.Id).GetAwaitsRetry() || !c.anyAble(c.entitled) {
+		return
+	}
+	few := !c.After.overAThird(sc, func(o *logpb.Session) bool { return !c.healthy(o, sc, c.holding(o)) })
+	paused := reports(x, sc) && c.paused(x) && x.Id != c.command.GetResign().GetSession() // which may fail later in the command
+	if paused || few && c.incumbent == nil && hadFirstStep(x, sc, c.holding(x)) || !reports(x, sc) && c.mayBeRestart(x) {
+		c.Fail(check.AdmissionProperty, sc.Spec.Id, "revision %d gives %s to {%v}, which has %+v, although a healthy worker has room",
+			c.After.Revision, sc.Spec.Id, x, c.holding(x))
 	}
 }
 
-// hangsAt reports whether a session has been opening a shard for 10 s more than four times as long as any other has taken it.
-func (s *Step) hangsAt(x *logpb.Session, sc *logpb.Scope) bool {
-	return sc.Leader == x.Id && longUnopened(sc, s.WallNs-4*x.SlowestOpenNs)
-}
-
-func (s *Step) holdingAt(at *State, x *logpb.Session, sc *logpb.Scope) (h holding) {
-	for _, o := range at.Scopes {
-		if sameSet(o, sc) {
-			h.count(x, o.Leader, receiver(o), o.Opening)
-			h.hangs = h.hangs || s.hangsAt(x, o)
+// checkShare checks that a worker which has some other shards is not given this one beyond twice its fair share, while no worker
+// fails and another is as good. New workers that may hang count only if they are over a third.
+func (c *contest) checkShare(x *logpb.Session, has int, can func(*logpb.Session) bool) {
+	a, sc := c.After, c.scope
+	regains := x.Resumed && c.age(x) < core.ColdStart && (owns(x, sc) || c.incumbent != nil)
+	if !a.atLimit(x, sc, has) || regains || len(a.Scopes) < len(c.Before.Scopes) ||
+		slices.ContainsFunc(a.workers(sc), func(o *logpb.Session) bool { return c.troubled(o) || c.mayBeRestart(o) }) {
+		return
+	}
+	many := a.overAThird(sc, func(o *logpb.Session) bool { return hadFirstStep(o, sc, c.holding(o)) })
+	for _, o := range a.workers(sc) {
+		if h := c.holding(o); o != x && can(o) && !c.wantedMore(x, o) && !a.atLimit(o, sc, h.all()) && (many || c.healthy(o, sc, h)) {
+			c.Fail(check.FairShareProperty, sc.Spec.Id, "revision %d gives %s to session %d, which has %d shards of the set, and not to %d, which has %+v",
+				a.Revision, sc.Spec.Id, x.Id, has, o.Id, h)
 		}
 	}
-	return h
 }
 
-// paused reports whether a session waits for its next try, which is 4 s after its first failure and twice as long after each other.
-func (s *Step) paused(x *logpb.Session) bool {
-	return x.Failures > 0 && time.Duration(s.WallNs-x.FailedNs).Abs() < 2*time.Second<<min(x.Failures, 7)
-}
-
-func onRetry(x *logpb.Session) bool { return x.Failures > 0 && x.SlowestOpenNs == 0 }
-
-// suspect reports whether a session is on probation, and has followed another process of its member that died on probation.
-func (s *Step) suspect(x *logpb.Session) bool {
-	return x.Failures == 0 && x.FailedNs != 0 && s.age(x) < core.Probation
-}
-
-// proven reports whether a session has shown that it can serve a shard, or need not.
-func (s *Step) proven(x *logpb.Session, sc *logpb.Scope, h holding) bool {
-	return !reports(x, sc) || !s.paused(x) && !onRetry(x) && !h.hangs && !s.suspect(x) &&
-		(h.open > 0 || owns(x, sc) && (x.Resumed || x.SlowestOpenNs != 0))
-}
-
-// allowance returns how many more shards may begin to move to a reporting session. It is negative if that has too many.
-func (s *Step) allowance(x *logpb.Session, h holding) int {
-	switch {
-	case s.paused(x):
-		return -h.pending
-	case s.suspect(x):
-		return FirstStep - h.pending - h.open
-	case onRetry(x), h.hangs:
-		return FirstStep - h.pending
+// checkHeirsShare is like [contest.checkShare] for the successor that a drain or a shutdown has just chosen.
+func (s *Step) checkHeirsShare(had, sc *logpb.Scope) {
+	a, reason := s.After, sc.Ask.GetReason()
+	x := a.session(receiver(sc))
+	if x == nil || had.Ask != nil || reason != core.AskDrain && reason != core.AskShutdown || sc.Spec.Placement != nil {
+		return
 	}
-	return max(FirstStep, h.open) - h.pending
-}
-
-// doubt is what speaks against giving a shard to a session. A shard that needs a leader goes to one with the least.
-type doubt int
-
-const (
-	noDoubt doubt = iota
-	failedButServes
-	servesNothing
-	failedAndServesNothing
-)
-
-func (s *Step) doubt(x *logpb.Session, sc *logpb.Scope, h holding) doubt {
-	switch {
-	case s.proven(x, sc, h) || s.allowance(x, h) > 0:
-		return noDoubt
-	case h.open > 0 && !s.suspect(x):
-		return failedButServes
-	case s.paused(x):
-		return failedAndServesNothing
-	}
-	return servesNothing
-}
-
-func (s *Step) doubtAt(at *State, x *logpb.Session, sc *logpb.Scope) doubt {
-	if !reports(x, sc) || !at.pooled(sc) {
-		return noDoubt
-	}
-	return s.doubt(x, sc, s.holdingAt(at, x, sc))
-}
-
-// holding is like [Step.holdingAt], at this point of the entry.
-func (c *contest) holding(x *logpb.Session) (h holding) {
-	for _, sc := range c.After.Scopes {
-		id, changed := c.leaders[sc.Spec.Id]
-		if changed && sameSet(sc, c.scope) {
-			h.count(x, id, 0, reports(x, sc))
-		}
-	}
-	for _, had := range c.Before.Scopes {
-		_, changed := c.leaders[had.Spec.Id]
-		if stillLed := c.incumbent != nil && had.Spec.Id == c.scope.Spec.Id; (!changed || stillLed) && sameSet(had, c.scope) {
-			h.count(x, had.Leader, receiver(had), had.Opening && !c.reported(had))
-			h.hangs = h.hangs || c.hangsAt(x, had)
-		}
-	}
-	return h
-}
-
-// reported says whether the entry holds the leader's report that it serves a shard.
-func (s *Step) reported(sc *logpb.Scope) bool {
-	return s.any(func(c *logpb.Command) bool {
-		return c.GetResign().GetSession() == sc.Leader && includes(c.GetResign().GetOpened(), sc)
+	// The entry's other handovers count only if they are alike, because a later shard may have had to go there.
+	has := lists.Count(a.Scopes, func(o *logpb.Scope) bool {
+		earlier := o.Leader == sc.Leader && o.Spec.Id < sc.Spec.Id
+		return sameSet(o, sc) && occupies(o, x) && (earlier || occupies(s.Before.scope(o.Spec.Id), x))
+	})
+	heirs := s.heirs(a, sc)
+	s.contestAgainst(a.leader(sc), sc).checkShare(x, has, func(o *logpb.Session) bool {
+		return slices.Contains(heirs, o) && s.healthy(o, sc, s.holdingAt(a, o, sc))
 	})
 }
 
-func includes(all []*logpb.Leadership, sc *logpb.Scope) bool {
-	return slices.ContainsFunc(all, func(l *logpb.Leadership) bool { return l.Scope == sc.Spec.Id && l.Fence == sc.Fence })
+// keepsLoading reports whether a shard is being opened by a worker that has opened another.
+func (s *State) keepsLoading(sc *logpb.Scope) bool {
+	x := s.leader(sc)
+	return sc.Opening && s.byPolicy(sc) && (x.HasOpened || x.SlowestOpenNs != 0 ||
+		slices.ContainsFunc(s.Scopes, func(o *logpb.Scope) bool { return o.Leader == x.Id && sameSet(o, sc) && !o.Opening }))
 }
 
-// share counts the shards of the set that a session would lead with this one. It is 0 unless the scope is balanced by set.
-func (c *contest) share(x *logpb.Session) int {
-	if c.After.RulesVersion < ReportRules || !c.After.pooled(c.scope) || SetOf(c.scope.Spec) == "" {
-		return 0
+// checkLoadKept checks that rebalancing does not ask such a worker for that shard. Only an operator makes a request final.
+func (s *Step) checkLoadKept(had, sc *logpb.Scope) {
+	asks := func(a *logpb.Ask) bool { return a.GetReason() == core.AskRebalance && a.Preparing == 0 }
+	if asks(sc.Ask) && !asks(had.Ask) && !sc.Ask.Final && sc.Opening && s.Before.keepsLoading(had) {
+		s.Fail(check.KeptLoadProperty, sc.Spec.Id, "revision %d interrupts the load of {%v}", s.After.Revision, sc)
 	}
-	n := 1
-	for _, had := range c.Before.Scopes {
-		if _, changed := c.leaders[had.Spec.Id]; !changed && had.Leader == x.Id && sameSet(had, c.scope) {
-			n++
-		}
-	}
-	for id, leader := range c.leaders {
-		if leader == x.Id && sameSet(c.After.scope(id), c.scope) {
-			n++
-		}
-	}
-	return n
-}
-
-// findUnearned returns the sessions that the election must pass over, because there is less doubt about another.
-func (c *contest) findUnearned() map[uint64]bool {
-	if !c.After.pooled(c.scope) || !slices.ContainsFunc(c.After.Sessions, reportsAny) {
-		return nil
-	}
-	sc, doubts, least := c.scope, map[uint64]doubt{}, failedAndServesNothing
-	had := c.Before.scope(sc.Spec.Id)
-	if c.incumbent != nil {
-		sc = had
-	}
-	for _, x := range c.After.Sessions {
-		doubts[x.Id] = c.doubt(x, sc, c.holding(x))
-		displaced := x.Id == had.GetLeader() && had.Ask.GetReason() == core.AskTransfer || c.incumbent != nil && x.Id == c.last
-		if !x.Noted && !displaced && c.able(x) && !slices.Contains(sc.Ask.GetLate(), x.Id) {
-			least = min(least, doubts[x.Id])
-		}
-	}
-	if c.mayWait() || had.GetWaitingSinceNs() != 0 && !c.mostAreProven() {
-		least = max(least, servesNothing) // in a cold start that is no reason for doubt
-	}
-	unearned := map[uint64]bool{}
-	for id, d := range doubts {
-		unearned[id] = d > least
-	}
-	return unearned
-}
-
-func (c *contest) mostAreProven() bool {
-	candidacies := map[bool]int{}
-	for _, x := range c.After.Sessions {
-		for _, st := range x.Stands {
-			if !x.Noted && !c.After.excluded(x) && Selects(st.Selector, c.scope.Spec) {
-				candidacies[c.proven(x, c.scope, c.holding(x))]++
-			}
-		}
-	}
-	return candidacies[true] > candidacies[false]
-}
-
-// failureIsUnclear reports whether a session fails at one of several resignations, whose records do not show at which.
-func (c *contest) failureIsUnclear() bool {
-	r := c.command.GetResign()
-	return len(r.GetGivenUp()) > 0 && len(r.GivenUp)+len(r.Ready) > 1 &&
-		c.Before.session(r.Session).GetFailedNs() != c.After.session(r.Session).GetFailedNs()
-}
-
-// onTrial reports whether a led shard has successors, and there is doubt about each.
-func (s *Step) onTrial(at *State, sc *logpb.Scope) bool {
-	all, _ := s.heirs(at, sc)
-	return len(all) > 0 && s.doubtAt(at, all[0], sc) != noDoubt
-}
-
-// leastDoubted keeps the sessions about which there is the least doubt.
-func (s *Step) leastDoubted(at *State, all []*logpb.Session, sc *logpb.Scope) []*logpb.Session {
-	least := failedAndServesNothing
-	for _, x := range all {
-		least = min(least, s.doubtAt(at, x, sc))
-	}
-	return slices.DeleteFunc(all, func(x *logpb.Session) bool { return s.doubtAt(at, x, sc) > least })
 }

@@ -66,10 +66,9 @@ func (c *contest) checkFormerOwner(d core.Details, winner *logpb.Session) (decid
 		return decided
 	}
 	due, load := false, func(x *logpb.Session) int { return cmp.Or(c.share(x), c.led[x.Id]+1) }
-	if owner != nil && c.After.pooled(c.scope) && c.able(owner) && !c.avoids(owner) && !owner.Noted {
+	if owner != nil && c.After.pooled(c.scope) && c.able(owner) && !c.skipped[owner.Id] && !owner.Noted {
 		if rival := c.runnerUp(owner, d); rival != nil {
-			by := c.compare(rival, owner)
-			due = by.order < 0 && slices.Contains([]core.Basis{core.BasisLoad, core.BasisMemberID, core.BasisNewerSession}, by.basis) &&
+			due = c.compare(rival, owner).order < 0 && !c.wantedMore(rival, owner) &&
 				(load(rival)*int(owner.Weight) >= (load(owner)-1)*int(rival.Weight) || owner.Resumed && c.age(owner) < core.ColdStart)
 		}
 	}

@@ -19,6 +19,7 @@ func (s *Step) checkReports() {
 			opening = reports(s.After.leader(sc), sc)
 		default:
 			opening = had.Opening && !s.reported(had)
+			s.want(opening == had.Opening || !s.Before.byPolicy(had) || s.After.leader(sc).HasOpened, sc.Spec.Id, "forgets that a worker has opened a shard")
 		}
 		s.want(sc.Opening == opening, sc.Spec.Id, "is wrong about whether %s is open", sc.Spec.Id)
 		s.want(sc.Leader == 0 || opening || !sc.OpenFailed, sc.Spec.Id, "still takes %s for broken", sc.Spec.Id)
@@ -36,15 +37,16 @@ func (s *Step) checkFailures(c *logpb.Resign) {
 	if failed {
 		right = x.FailedNs == s.WallNs && onRetry(x) && (x.Failures == min(had.Failures+1, 7) || x.Failures == 1 && !onRetry(had))
 	}
-	if !right {
+	outageEnds := slices.ContainsFunc(s.Before.Scopes, func(sc *logpb.Scope) bool { return sc.Retries > 0 && s.reported(sc) })
+	if !right && (!outageEnds || x.Failures > 0) {
 		s.Fail(check.AdmissionProperty, "", "at revision %d, {%v} turns the session {%v} into {%v}", s.After.Revision, c, had, x)
 	}
 }
 
-// failsAt reports whether a worker is the first that cannot prepare for a shard, or that gives it up unopened and unasked.
+// failsAt reports whether a worker is the first that gives a shard up unopened and unasked or, in protocol 8, cannot prepare for it.
 func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 	if sc.Ask.GetPreparing() == c.Session {
-		return slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
+		return s.Before.RulesVersion < policyRules && slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
 	}
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || held(sc.Hold.GetReelectBefore(), s.WallNs)
 	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !asked && (!sc.OpenFailed || s.keepsFailing(c, sc))

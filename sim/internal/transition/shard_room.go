@@ -92,7 +92,7 @@ func (c *contest) atCapacity(x *logpb.Session) bool {
 func (c *contest) roomIsUnclear() bool {
 	limited := func(id uint64) bool {
 		x := c.After.session(id)
-		return c.After.capacity(x, c.scope) > 0 || reports(x, c.scope)
+		return c.After.capacity(x, c.scope) > 0 || reports(x, c.scope) || x != nil && c.After.byPolicy(c.scope)
 	}
 	return slices.ContainsFunc(c.Before.Scopes, func(had *logpb.Scope) bool {
 		sc := c.After.scope(had.Spec.Id)
@@ -125,29 +125,9 @@ func (c *contest) able(x *logpb.Session) bool {
 	return c.After.eligible(x, c.scope) && !c.full(c.led[x.Id]) && !c.atCapacity(x)
 }
 
-// avoids reports whether a session is not needed, and may be the next life of a process that has expired on probation, or is
-// just back from an outage while the shard's owner is not, or has not earned the shard.
-func (c *contest) avoids(x *logpb.Session) bool {
-	if c.unearned[x.Id] || c.incumbent != nil || !c.After.pooled(c.scope) {
-		return c.unearned[x.Id]
-	}
-	dead := c.Before.session(c.command.GetKeeper().GetSession())
-	ttl, foreign := time.Duration(dead.GetTtlNs()), c.scope.FormerOwner != 0 && c.owner() == nil
-	other := func(x *logpb.Session) bool {
-		if x.Resumed {
-			return !foreign || c.age(x) >= core.ColdStart
-		}
-		return dead == nil || c.age(dead) >= core.Probation+ttl || x.Id < dead.Id || c.age(x) >= ttl
-	}
-	return !other(x) && c.anyAble(func(x *logpb.Session) bool { return other(x) && !c.unearned[x.Id] })
-}
-
 // checkColdStart checks that a vacant shard does not flood a new process.
 func (c *contest) checkColdStart(x *logpb.Session) {
 	sc := c.scope
-	if c.avoids(x) {
-		c.Fail(check.StepsProperty, sc.Spec.Id, "revision %d gives %s to session %d, which has just come back", c.After.Revision, sc.Spec.Id, x.Id)
-	}
 	if !c.mayWait() || x.Resumed && owns(x, sc) || c.age(x) >= core.ColdStart {
 		return
 	}
@@ -160,11 +140,18 @@ func (c *contest) checkColdStart(x *logpb.Session) {
 	}
 }
 
-// beyondStep returns by how many shards a session exceeds its step. It is negative if sc may move there.
+// beyondStep returns by how many shards a session exceeds its largest step. Unless it is negative, sc must not move there.
 func (s *Step) beyondStep(x *logpb.Session, sc *logpb.Scope) int {
 	a := s.After
 	if a.pooled(sc) && reports(x, sc) {
-		return -s.allowance(x, s.holdingAt(a, x, sc))
+		h := s.holdingAt(a, x, sc)
+		switch {
+		case s.paused(x):
+			return h.pending
+		case onRetry(x):
+			return h.pending - FirstStep
+		}
+		return h.pending - max(FirstStep, h.open)
 	}
 	if !a.pooled(sc) || s.age(x) >= core.Probation || a.countShards(func(o *logpb.Scope) bool { return o.Leader == x.Id }) >= 32 {
 		return math.MinInt32
@@ -175,47 +162,9 @@ func (s *Step) beyondStep(x *logpb.Session, sc *logpb.Scope) int {
 	return a.countShards(func(o *logpb.Scope) bool { return occupies(o, x) }) - served - max(served, 2)
 }
 
-// preparesMost reports whether a shard must wait until a session has prepared for other scopes.
-func (s *State) preparesMost(x *logpb.Session, sc *logpb.Scope) bool {
-	return x.Prepares && s.pooled(sc) && lists.Count(s.Scopes, func(o *logpb.Scope) bool { return o.Ask.GetPreparing() == x.Id }) >=
-		max(8, s.countShards(func(o *logpb.Scope) bool { return o.Leader == x.Id })/4)
-}
-
-// heirs lists the healthiest sessions that can take a scope over, and reports whether there are some, all of them busy.
-func (s *Step) heirs(at *State, sc *logpb.Scope) (all []*logpb.Session, busy bool) {
-	for _, x := range at.Sessions {
-		if !at.Forming && !x.Noted && at.relieves(x, sc) && at.eligible(x, sc) && s.hasRoom(at, x, sc) {
-			all = append(all, x)
-		}
-	}
-	all = s.leastDoubted(at, all, sc)
-	return all, len(all) > 0 && !slices.ContainsFunc(all, func(x *logpb.Session) bool { return !at.preparesMost(x, sc) })
-}
-
-// drainLacksRoom reports whether a drain must not ask for a shard before the entry.
-func (s *Step) drainLacksRoom(sc *logpb.Scope) bool {
-	b := s.Before
-	all, busy := s.heirs(b, sc)
-	return b.isShard(sc) && (len(all) == 0 || (busy || s.onTrial(b, sc)) && b.drainWithin(b.leader(sc)) == nil)
-}
-
-// drainMayWait reports whether the successors of a scope, or of an earlier one of its leader, have no room after the entry.
-func (s *Step) drainMayWait(sc *logpb.Scope) bool {
-	all, _ := s.heirs(s.After, sc)
-	return len(all) == 0 || s.queued(sc) || slices.ContainsFunc(s.After.Scopes, func(o *logpb.Scope) bool {
-		return o.Leader == sc.Leader && o.Ask == nil && o.Spec.Id <= sc.Spec.Id && s.onTrial(s.After, o)
-	})
-}
-
-// queued reports whether a scope, or an earlier one of its leader, waits for busy successors after the entry.
-func (s *Step) queued(sc *logpb.Scope) bool {
-	return slices.ContainsFunc(s.After.Scopes, func(o *logpb.Scope) bool {
-		if o.Leader != sc.Leader || o.Ask != nil || o.Spec.Id > sc.Spec.Id {
-			return false
-		}
-		_, busy := s.heirs(s.After, o)
-		return busy
-	})
+// mustReceive reports whether nothing about a session may delay the move of a scope to it.
+func (s *Step) mustReceive(x *logpb.Session, sc *logpb.Scope) bool {
+	return s.healthyAt(s.After, x, sc) && s.beyondStep(x, sc) < 0 && !s.After.preparesMost(x, sc)
 }
 
 // shards checks the next step of rebalancing, and what operators are told about shards.
@@ -228,6 +177,9 @@ func (q queries) shards() {
 		like := lists.Count(taken[x.Id], func(o *logpb.Scope) bool { return !reports(x, sc) || sameSet(o, sc) })
 		if q.beyondStep(x, sc)+like > 0 || a.preparesMost(x, sc) || !q.hasRoom(a, x, sc) {
 			q.Fail(check.StepsProperty, m.Scope, "at revision %d, rebalancing would flood session %d with {%v}", a.Revision, x.Id, m)
+		}
+		if a.keepsLoading(sc) {
+			q.Fail(check.KeptLoadProperty, m.Scope, "at revision %d, rebalancing would interrupt the load of {%v}", a.Revision, sc)
 		}
 	}
 	if q.Limits.Leads == 0 {

@@ -25,6 +25,14 @@ func OwedShards(at *State, limits registry.Limits) (owed []*logpb.Scope) {
 	return owed
 }
 
+// SecondWait returns how much longer a failed shard may stay vacant, because all its workers were new when its retry was due.
+func SecondWait(sc *logpb.Scope) time.Duration {
+	if sc.AwaitsRetry && sc.WaitingSinceNs != 0 {
+		return core.ColdStart
+	}
+	return 0
+}
+
 // hasDeadline reports whether a vacant shard has begun to wait in the last 30 s.
 func (s *Step) hasDeadline(sc *logpb.Scope) bool {
 	return sc.GetWaitingSinceNs() != 0 && time.Duration(s.WallNs-sc.WaitingSinceNs).Abs() < 30*time.Second

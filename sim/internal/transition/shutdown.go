@@ -31,11 +31,11 @@ func (s *Step) checkShutdowns() {
 		id := sc.Spec.Id
 		switch had := s.Before.scope(id); {
 		case !sc.Leaving:
-		case sc.Leader == 0, sc.Ask == nil && !s.queued(sc):
+		case sc.Leader == 0, sc.Ask == nil && !s.queued(sc, s.mayAwaitPrepare):
 			s.Fail(check.ShutdownProperty, id, "at revision %d, nothing is done about {%v}", a.Revision, sc)
 		case had.GetAsk() == nil && sc.Ask.GetReason() == core.AskShutdown && sc.Ask.Preparing == 0 && !sc.Ask.Final:
 			cold := func(x *logpb.Session) bool { return !x.Prepares && a.eligible(x, sc) }
-			if all, _ := s.heirs(a, sc); len(all) > 0 && !slices.ContainsFunc(a.Sessions, cold) {
+			if len(s.heirs(a, sc)) > 0 && !slices.ContainsFunc(a.Sessions, cold) {
 				s.Fail(check.ShutdownProperty, id, "at revision %d, no successor may prepare for {%v}", a.Revision, sc)
 			}
 		}

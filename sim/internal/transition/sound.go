@@ -129,6 +129,10 @@ func (s *Step) checkChanged(had, sc *logpb.Scope) {
 	case sc.Leader != 0:
 		s.sound(sc.Failover == had.Failover, id, "the failover mode of %s changed under its leader", id)
 		s.checkRequestKept(had, sc)
+		if len(s.Outcome.Commands) == 1 {
+			s.checkLoadKept(had, sc)
+			s.checkHeirsShare(had, sc)
+		}
 	case had.Leader != 0:
 		s.sound(sc.VacantSinceNs == s.WallNs, id, "the vacancy of %s does not begin at the time of its entry", id)
 		s.sound(len(s.Outcome.Commands) > 1 || sc.Abandoned == (sc.OnDemand && s.recorded(id, core.EventSteppedDown) == 0), id,
