@@ -70,6 +70,8 @@ func (g *Registry) dropsSuccessor(s *session, sc *scope, asked *logpb.Ask) bool 
 		return false
 	case s.Id != asked.ToSession:
 		return g.skipped(sc, nobody)(s)
+	case asked.Preparing == 0 && !asked.Final: // it has prepared for this shard, even if it is now preparing for another
+		return false
 	case !s.Unprepared || !g.byPolicy(sc):
 		return false
 	}
