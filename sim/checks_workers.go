@@ -49,6 +49,7 @@ func (w *World) checkPrepare(m *member, scope string) {
 	case m.app.defect != failsPreparing && m.app.defect != hangsPreparing:
 		w.checkOffer(m, scope)
 	case m.app.defect == hangsPreparing || !isShard(scope) || !w.scenario.onlyReleasesFail() || pause < sec: // the same try goes on
+	case w.memberWith(w.checks.reference.leaders[scope].Session) == nil: // the failure may be put down to the dead leader
 	case m.tries.preparedAt != 0 && pause < tryLasts:
 		w.checks.failf(check.BadReleaseProperty, scope, "%s %s, and is asked for %s only %v after its last try", m.processName(), m.app.defect, scope, pause)
 	default:
