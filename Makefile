@@ -17,6 +17,7 @@ CHAOS_RUNS ?= 10
 BENCH ?=
 FROM =
 SKIP_RACED =
+SKIP_SWARM =
 
 # Many tests wait for timers, so more packages run at once than there are CPUs.
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
@@ -74,10 +75,11 @@ generate: ## Regenerate the protobuf code and the reference pages
 	ci/generate
 
 # tests/cluster waits longest, so it starts first and the other packages use the CPUs meanwhile.
+# The gate sets SKIP_SWARM=1, because it replays the same seeds.
 .PHONY: test
 test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
 	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
-	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 45m ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
+	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 45m $(if $(SKIP_SWARM),-skip '^TestSwarm$$') ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
 
 .PHONY: test-large
 test-large: ## Run the tests of the largest registries, which make test skips
@@ -123,7 +125,7 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
-	go test $(TEST_FLAGS) -timeout 90m -run 'TestSwarm|TestAScopeThatDoesNotFit' ./tests/swarm ./leadershiptest
+	go test $(TEST_FLAGS) -timeout 90m -run TestAScopeThatDoesNotFit ./leadershiptest
 	go test $(TEST_FLAGS) ./tests/placement
 
 .PHONY: coverage-floors

@@ -75,6 +75,9 @@ func goTestsOf(t *testing.T, steps ...string) (runs []goTest) {
 	t.Helper()
 	for _, step := range steps {
 		commands := step
+		if flags, ok := strings.CutPrefix(step, "go run ./tests/swarm/replay"); ok && (flags == "" || flags == " -short") {
+			commands = "go test -run '^TestSwarm$' ./tests/swarm" + flags // it runs the same seeds of every world
+		}
 		if target, ok := strings.CutPrefix(step, "make "); ok {
 			commands = shell(t, "make --dry-run --no-print-directory "+target, "MAKEFLAGS=")
 		}
