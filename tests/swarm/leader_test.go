@@ -136,10 +136,14 @@ func (p *proc) prepare(ctx context.Context, t client.Token) error {
 	})
 	takes, fails := upTo(r, time.Second), w.has(withEvictions) && r.IntN(4) == 0
 	if w.has(withEvictions) && r.IntN(10) == 0 {
-		takes = core.MaxPrepare
+		takes = 2 * core.MaxPrepare
 	}
 	pause(ctx, takes)
-	w.with(func() { this.to = w.now() })
+	w.with(func() {
+		if this.to = w.now(); this.to-this.from > core.MaxPrepare {
+			w.breach(rulePrepare, t.Scope, "the context of %s's Prepare lasted %v", p, this.span)
+		}
+	})
 	if fails {
 		return errWork
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 )
 
+// saveTime is how long the guard's disk takes to save marks.
+const saveTime = 100 * time.Millisecond
+
 // A ledger is the resource that all leaders write to. It judges each effect twice: when it is sent, as a resource without a
 // guard would see it, and when it has passed the network and a guard. Even paused and cut off processes reach it.
 type ledger struct {
@@ -72,7 +75,7 @@ func (l *ledger) receive(e effect) {
 	l.with(func() { g = l.guard })
 	err := g.Do(context.Background(), e.scope, e.fence, func(context.Context) error {
 		g.ifAlive(func() { l.land(e) })
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(time.Duration(1+e.number%8) * saveTime / 2) // many outlast the saving of a successor's mark
 		g.ifAlive(func() { l.land(e) })
 		return nil
 	})
@@ -133,7 +136,7 @@ func (g *guardProcess) Load(context.Context) (map[string]uint64, error) {
 }
 
 func (g *guardProcess) Save(_ context.Context, marks map[string]uint64) error {
-	time.Sleep(100 * time.Millisecond)
+	time.Sleep(saveTime)
 	err := errors.New("the machine has no power")
 	g.ifAlive(func() {
 		for scope, mark := range marks {

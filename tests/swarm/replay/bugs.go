@@ -79,7 +79,10 @@ var brokenRule = regexp.MustCompile(`broken rule: (.*)`)
 func (r *runner) hunt(ctx context.Context, b bug) (report string, caught bool) {
 	others := map[string]int{}
 	for t := b.trial; t.seed-b.seed <= furtherSeeds; t.seed++ {
-		output, _ := r.play(ctx, t, false) // a crash is not a catch
+		output, err := r.play(ctx, t, false)
+		if err != nil && !brokenRule.MatchString(output) {
+			others["a crash or another error"]++
+		}
 		for _, m := range brokenRule.FindAllStringSubmatch(output, -1) {
 			if !strings.HasPrefix(m[1], b.rule) {
 				others[m[1]]++
@@ -95,6 +98,6 @@ func (r *runner) hunt(ctx context.Context, b bug) (report string, caught bool) {
 			return fmt.Sprintf("%s: caught in %v\n", b.bug, t), true
 		}
 	}
-	return fmt.Sprintf("%s: NOT CAUGHT: %v and the next %d seeds keep the rule %q; seeds that break other rules: %v\nagain: %s\n",
+	return fmt.Sprintf("%s: NOT CAUGHT: %v and the next %d seeds keep the rule %q; other failures: %v\nagain: %s\n",
 		b.bug, b.trial, furtherSeeds, b.rule, others, b.command()), false
 }

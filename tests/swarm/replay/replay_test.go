@@ -57,7 +57,7 @@ func TestABugIsCaughtOnlyByItsRule(t *testing.T) {
 		{map[trial]string{{"mixed", 3 + furtherSeeds, "b"}: broken}, true, "name that seed"},
 		{map[trial]string{{"mixed", 4 + furtherSeeds, "b"}: broken}, false, "NOT CAUGHT"},
 		{map[trial]string{{"mixed", 3, "b"}: "broken rule: another\n"}, false, "another:1"},
-		{map[trial]string{{"mixed", 3, "b"}: "panic\n"}, false, "NOT CAUGHT"},
+		{map[trial]string{{"mixed", 3, "b"}: "panic\n"}, false, "a crash or another error:1"},
 		{map[trial]string{{"mixed", 3, "b"}: broken, {"mixed", 3, ""}: broken}, false, "also fails without the bug"},
 	} {
 		r := runnerOf(func(t trial) (string, error) {
