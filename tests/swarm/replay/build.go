@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -36,17 +37,19 @@ func (g toolchain) run(ctx context.Context, args ...string) error {
 }
 
 // An overlay is what go build -overlay reads.
-type overlay struct{ Replace map[string]string }
+type overlay struct {
+	Replace map[string]string
+	flags   []string // of the build
+}
 
-// compile runs go build or go test with an overlay, which it writes to dir. A changed runtime makes Go compile every package
-// again, so the flags keep that short, and let all clones share the result.
+// compile runs go build or go test with an overlay, which it writes to dir.
 func (g toolchain) compile(ctx context.Context, dir string, o overlay, verb string, args ...string) error {
 	file := filepath.Join(dir, "overlay.json")
 	text, err := json.Marshal(o)
 	if err = errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
 		return err
 	}
-	return g.run(ctx, append([]string{verb, "-overlay", file, "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-w"}, args...)...)
+	return g.run(ctx, slices.Concat([]string{verb, "-overlay", file}, o.flags, args)...)
 }
 
 // runtimeOverlay writes the changed runtime to dir, or says why this toolchain cannot use it.
@@ -60,7 +63,8 @@ func (g toolchain) runtimeOverlay(ctx context.Context, dir string) (overlay, err
 	if err != nil {
 		return overlay{}, fmt.Errorf(misfit, g.GOVERSION, err)
 	}
-	o := overlay{map[string]string{}}
+	// Go must compile every package again. The flags keep that short, and let all clones share the result.
+	o := overlay{map[string]string{}, []string{"-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-w"}}
 	for name, text := range texts {
 		file := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
