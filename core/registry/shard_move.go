@@ -76,10 +76,18 @@ func (g *Registry) takesWholeShare(s *session, sc *scope, wallNs int64) bool {
 	return !g.pooled(sc) || g.worker(s, sc, wallNs).TakesWholeShare()
 }
 
-// withoutBlocked removes the moves that would keep the registrar from looking at other scopes for as long as a worker hangs.
+// withoutBlocked removes the moves that would keep the registrar from looking at other scopes for as long as a worker hangs. It also
+// removes those that only make room for shards at a worker that has failed to prepare, or they would be undone after each try.
 func (g *Registry) withoutBlocked(plan []*logpb.Transfer, wallNs int64) []*logpb.Transfer {
+	offered := map[uint64]bool{}
+	for _, m := range plan {
+		offered[m.ToSession] = offered[m.ToSession] || g.scopes[m.Scope].isShard()
+	}
 	return slices.DeleteFunc(plan, func(m *logpb.Transfer) bool {
 		sc := g.scopes[m.Scope]
+		if !sc.isShard() && sc.Spec.Placement == nil && sc.leader.FailedPrepares > 0 {
+			return offered[sc.Leader] || g.incoming[sc.Leader] > 0
+		}
 		return g.byPolicy(sc) && g.worker(g.sessions[core.SessionID(m.ToSession)], sc, wallNs).Blocked()
 	})
 }
