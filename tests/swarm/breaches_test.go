@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
 	"github.com/omnirelay/leadership/core"
@@ -260,6 +262,16 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			s.judgeOrder(&order{span: span{0, time.Minute}, scope: "x"}, 0, route.ErrReplaced)
 		}},
 		"ignored time limit": {ruleTimeLimit, func(s staged) { j := s.a.call(named); j.job.MaxRunTime = time.Second; s.works(j, j.period, 1) }},
+		"ignored priority": {ruleJobOrder, func(s staged) {
+			s.judgeLine(ruleJobOrder, []*jobCall{{runs: 1}, {runs: 1, work: span{1, 2}, job: client.Job{Scope: client.Scope{Priority: 1}}}})
+		}},
+		"last come, first served": {ruleLockOrder, func(s staged) { s.judgeLine(ruleLockOrder, []*jobCall{{runs: 1, work: span{1, 2}}, {runs: 1}}) }},
+		"late take":               {ruleTaken, func(s staged) { s.judgeTaken(&jobCall{by: s.a, runs: 1, work: span{7 * time.Second, forever}}, 0) }},
+		"try that waits":          {ruleTry, func(s staged) { s.judgeTry(&jobCall{by: s.a, answer: errGaveUp}, client.ErrBusy) }},
+		"table that goes back":    {ruleWholeTable, func(s staged) { s.judgeViews(s.a, []tableView{{cursor: core.Cursor{Revision: 1}}, {}}, nil) }},
+		"known key that waits":    {ruleKnownKey, func(s staged) { s.judgeToken(ruleKnownKey, "n", "k", context.DeadlineExceeded, codes.OK) }},
+		"key without a fetch":     {ruleNewKey, func(s staged) { s.judgeToken(ruleNewKey, "n", "k", nil, codes.Unavailable) }},
+		"key that comes back":     {ruleWithdrawnKey, func(s staged) { s.judgeToken(ruleWithdrawnKey, "n", "k", nil, codes.Unauthenticated) }},
 		"blocked by a dead waiter": {ruleRunsAgain, func(s staged) {
 			waiter := s.b.call(named)
 			waiter.durable = true

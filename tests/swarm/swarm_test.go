@@ -34,12 +34,12 @@ var worlds = []struct {
 }{
 	// Services, jobs and shards run under overlapping faults, deployments and commands. Required: everything works again two
 	// TTLs and six seconds after a fault.
-	{"mixed", 10, 20, drawMix, (*world).playMixed},
+	{"mixed", 9, 20, drawMix, (*world).playMixed},
 	// The same, but only with shards, and always with slow calls, broken connections and paused owners.
-	{"routing", 5, 10, drawRouting, (*world).playMixed},
+	{"routing", 4, 10, drawRouting, (*world).playMixed},
 	// Two processes make bursts of locks and jobs, and cancel them at any moment. Required: a cancelled call returns within 0.5
 	// s and holds nothing. Attempts equal calls.
-	{"calls", 6, 16, drawCalls, (*world).playMixed},
+	{"calls", 5, 16, drawCalls, (*world).playMixed},
 	// Each start of a job has a new machine. Containers die while they run or wait, and the clocks of the store and the hosts
 	// step. Required: a start runs within 10 s once the dead run's lease is over.
 	{"containers", 6, 12, drawContainers, (*world).playContainers},
@@ -64,7 +64,13 @@ var worlds = []struct {
 	{"bystanders", 4, 10, drawBystanders, (*world).playBystanders},
 	// During other faults, CAs and signing keys are replaced, a grant is removed, and the token issuer stops. Required: that
 	// costs no lease, and revoked credentials stop working on open connections.
-	{"trust", 3, 10, drawTrust, (*world).playTrust},
+	{"trust", 2, 10, drawTrust, (*world).playTrust},
+	// Jobs and locks with priorities wait behind runs, cordons, drains and dead waiters. Required: they run in the exact order.
+	{"turns", 2, 6, drawTurns, (*world).playTurns},
+	// Routes fill several batches, and streams stall or break between them. Required: every table is one that the registry had.
+	{"batches", 1, 4, drawBatches, (*world).playBatches},
+	// An issuer rotates its keys and fails, and nodes restart. Required: every node gives each token the documented answer.
+	{"issuer", 1, 4, drawIssuer, (*world).playIssuer},
 }
 
 // TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
