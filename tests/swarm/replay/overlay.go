@@ -35,6 +35,11 @@ var edits = []edit{
 		"h uintptr) uintptr { switch t.Kind() { case abi.Pointer, abi.Chan, abi.UnsafePointer: return replayPointerHash(p, h) }\n" +
 			"\tif t.TFlag&abi.TFlagRegularMemory != 0 && !t.Pointers() {"},
 
+	// Nor does the order in which select visits its channels, and so starts their timers.
+	{"runtime/chan.go", "\tlock mutex\n", "\tlock mutex; number uintptr\n"},
+	{"runtime/chan.go", "c.dataqsiz = uint(size)", "c.dataqsiz = uint(size); replayChannels++; c.number = replayChannels"},
+	{"runtime/select.go", "sortkey() uintptr {", "sortkey() uintptr { return c.number;"},
+
 	// Real time decides nothing. A goroutine keeps the CPU until it blocks, also in a system call, and no mutex starves.
 	{"runtime/proc.go", "if retake(now) != 0 {", "if false {"},
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "func internal_sync_nanotime() int64 { return 1;"},
