@@ -95,7 +95,7 @@ test-short: ## Test the core and the simulator (one minute)
 test-race: ## Test adapters/, internal/, tests/direct and a few swarm seeds under the race detector; needs a C compiler
 	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 45m $(RACED)
 	go test $(TEST_FLAGS) -race -short -cpu 1 -timeout 45m -skip '$(TOO_LONG_TO_RACE)' ./tests/direct
-	LEADERSHIP_TEST_SEED=$(RACED_SEEDS) go test $(TEST_FLAGS) -race -cpu 1 -timeout 45m -run '^TestSwarm$$' -skip 'TestSwarm/(routing|rush|fleet|mesh|operators|bystanders|turns|batches|issuer)' ./tests/swarm
+	LEADERSHIP_TEST_SEED=$(RACED_SEEDS) go test $(TEST_FLAGS) -race -cpu 1 -timeout 45m -run '^TestSwarm$$' -skip 'TestSwarm/(routing|rush|fleet|loading|mesh|operators|bystanders|turns|batches|issuer)' ./tests/swarm
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup

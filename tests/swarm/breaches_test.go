@@ -229,6 +229,24 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"shuffled shards": {ruleReturn, func(s staged) { s.own(serving); s.judgeReturn(placement{shardScope(0): "b"}, s.placement(), "") }},
 		"endless drain":   {ruleExits, func(s staged) { s.awaitExit(time.Second, s.a) }},
 		"nobody in time":  {ruleLed, func(s staged) { s.awaitLeader("x", time.Second) }},
+		"nine of twelve shards on one of three workers": {ruleFairShare, loaded(func(s staged, g *loadLog) {
+			s.campaigns = []*campaign{{span{0, forever}, nil, s.b}, {span{0, forever}, nil, &proc{}}}
+			time.Sleep(newsDelay)
+			for shard := range 9 {
+				g.begin(s.a, shardScope(shard))
+			}
+		})},
+		"interrupted load": {ruleLoadsFinish, loaded(func(s staged, g *loadLog) {
+			g.returns(g.begin(s.a, "x"), nil)
+			slow := g.begin(s.a, "y")
+			time.Sleep(10 * time.Second)
+			g.returns(slow, client.ErrHandOver)
+		})},
+		"late retry": {ruleRetried, loaded(func(s staged, g *loadLog) {
+			g.returns(g.begin(s.a, "x"), errWork)
+			time.Sleep(6 * time.Second)
+			g.begin(s.b, "x")
+		})},
 		"guard that loses its marks": {ruleNoStale, func(s staged) {
 			old, next := s.succession()
 			old.write()
@@ -315,5 +333,14 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// loaded stages calls of Gained, and judges them.
+func loaded(stage func(staged, *loadLog)) func(staged) {
+	return func(s staged) {
+		g := &loadLog{history: s.history, healthyUntil: forever}
+		stage(s, g)
+		g.judge()
 	}
 }

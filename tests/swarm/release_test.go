@@ -55,6 +55,7 @@ type release struct {
 	starts        int
 	tried         map[string]bool // the shards that bad pods were given, with the fence of the last healthy leader
 	calls, failed int
+	uncontained   span    // from when over a third of the pods hang, until they are rolled back
 	firstLives    []*proc // of the pods that die soon; nothing tells them from healthy processes until they die
 }
 
@@ -78,6 +79,7 @@ func drawRelease(r *rand.Rand) mix {
 func (w *world) playRelease(r *rand.Rand) {
 	defer w.finish()
 	s := &release{w: w, r: r, caller: w.newProc(w.ctx, r, operatorID, "caller"), sets: map[string]*shards.Set{}, tried: map[string]bool{}}
+	s.uncontained = span{forever, forever}
 	c := s.caller.open()
 	defer c.Close()
 	for name, count := range releaseSets {
@@ -99,11 +101,12 @@ func (w *world) playRelease(r *rand.Rand) {
 		w.with(func() { clear(s.tried) })
 		end := time.After(badFor / 2)
 		if w.has(withOperator) {
-			transfers = s.operate(c, s.pods[bad])
+			transfers = s.operate(c, bad)
 		}
 		<-end
 		w.with(func() { w.judgeTries(len(s.tried), bad) })
 		s.replace(bad, "-back", "")
+		w.with(func() { s.uncontained.to = w.now() })
 	})
 	w.with(func() { w.note("calls: %d of %d have failed during the release and its rollback", s.failed, s.calls) })
 	s.awaitSpread(2*badFor+settles, transfers) // a pod that keeps its name may inherit a pause
@@ -152,7 +155,7 @@ func (s *release) startPod(name string, defect feature) *pod {
 func (s *release) work(p *proc, defect feature) {
 	load := func(ctx context.Context, t client.Token, hangs, fails, dies feature) error {
 		if defect == hangs || defect == fails || defect == dies || defect == diesSoon {
-			s.w.with(func() { s.tried[fmt.Sprint(t.Scope, t.Fence)] = true; s.w.note("%s is tried with %s", p, t.Scope) })
+			s.w.with(func() { s.countTry(p, t, defect) })
 		}
 		switch pause(ctx, upTo(p.choices(t.Fence), time.Second/2)); defect {
 		case hangs:
@@ -206,8 +209,19 @@ func (s *release) work(p *proc, defect feature) {
 	sets.Wait()
 }
 
+// countTry records that a bad pod loads a shard. A Prepare that fails or hangs does not count: it pauses nobody, because the leader
+// that t names keeps serving. mu is held.
+func (s *release) countTry(p *proc, t client.Token, defect feature) {
+	s.w.note("%s is tried with %s", p, t.Scope)
+	harmless := (defect == prepareFails || defect == prepareHangs) && t.Address != p.options().Address
+	if !harmless && s.w.now() < s.uncontained.from {
+		s.tried[fmt.Sprint(t.Scope, t.Fence)] = true
+	}
+}
+
 // operate rebalances, transfers a shard, and drains a healthy pod for a while. It returns the number of transfers.
-func (s *release) operate(c *client.Client, healthy *pod) int {
+func (s *release) operate(c *client.Client, bad int) int {
+	healthy := s.pods[bad]
 	registry, placement := controlpb.NewLeadershipRegistryServiceClient(c), controlpb.NewLeadershipPlacementServiceClient(c)
 	s.w.command("rebalance", func(ctx context.Context, id string) error {
 		_, err := registry.Rebalance(ctx, &controlpb.RebalanceRequest{RequestId: id})
@@ -218,6 +232,9 @@ func (s *release) operate(c *client.Client, healthy *pod) int {
 		_, err := registry.Transfer(ctx, &controlpb.TransferRequest{RequestId: id, Scope: scope})
 		return err
 	})
+	if hangs := s.w.has(gainedHangs) || s.w.has(prepareHangs); hangs && bad > thirdOf(fleetSize-1) {
+		s.w.with(func() { s.uncontained.from = s.w.now() }) // containing these would need OpenTimeout
+	}
 	s.w.command("drain "+healthy.name, func(ctx context.Context, id string) error {
 		_, err := placement.CordonProcess(ctx, &controlpb.CordonProcessRequest{RequestId: id, MemberId: workerID, Process: healthy.name, Drain: true})
 		return err
@@ -229,6 +246,9 @@ func (s *release) operate(c *client.Client, healthy *pod) int {
 	})
 	return 1
 }
+
+// thirdOf returns a third of n, rounded up.
+func thirdOf(n int) int { return (n + 2) / 3 }
 
 // A lastAttempt records where and when one call was last sent.
 type lastAttempt struct {
@@ -289,10 +309,13 @@ func (s *release) whileCalling(mayFail int, f func()) {
 		rounds.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, time.Second) {
 				rounds.Go(func() {
+					from := s.w.now()
 					answers := s.callAll(name)
 					s.w.with(func() {
 						s.calls, s.failed = s.calls+count, s.failed+answers[""]+answers[lostInFlight]
-						s.w.judgeAnswers(name, answers[""], mayFail)
+						if !s.uncontained.meets(span{from, s.w.now()}) {
+							s.w.judgeAnswers(name, answers[""], mayFail)
+						}
 					})
 				})
 			}

@@ -69,6 +69,13 @@ const (
 	ruleTables    rule = "without a fault, every router's table equals the registry"
 )
 
+// Shards that load slowly or fail.
+const (
+	ruleFairShare   rule = "while no worker fails, none is given a shard beyond twice its fair share"
+	ruleLoadsFinish rule = "a load at a worker that has opened other shards is not interrupted for being slow"
+	ruleRetried     rule = "a failed shard is tried again within five seconds"
+)
+
 // The work that a trigger of an overload causes.
 const (
 	ruleBytes      rule = "a router gets a bounded number of bytes for each moved shard"

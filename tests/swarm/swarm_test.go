@@ -52,6 +52,10 @@ var worlds = []struct {
 	// coordinator. Required: only the calls for a bad pod's first step fail, it is tried ever more rarely, and both sets end up
 	// spread.
 	{"release", 3, 12, drawRelease, (*world).playRelease},
+	// Healthy workers take up to a minute for every shard, or for one in eight. They are replaced, added and killed while others
+	// load, and then their database is down. Required: no worker gets over twice its share, slow loads finish, and failed shards
+	// are tried again within five seconds.
+	{"loading", 3, 12, drawLoading, (*world).playLoading},
 	// Up to 24 workers route calls, beside unrelated leaders and standbys. In a random order, a third of the workers die, all
 	// nodes are unreachable for 3 s, a node is lost, all workers start cold, and readers are greedy or stuck. Required: each
 	// trigger causes bounded work, and only the unreachable cluster may cost a healthy lease.
