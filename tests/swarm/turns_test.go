@@ -229,12 +229,16 @@ func (w *world) passLocksAround(r *rand.Rand) {
 		lockers.Go(func() {
 			defer locker.Close()
 			for ctx.Err() == nil {
-				_ = locker.Lock(ctx, client.Scope{ID: scope}, func(ctx context.Context, token client.Token) error { // it fails only at the end
+				err := locker.Lock(ctx, client.Scope{ID: scope}, func(ctx context.Context, token client.Token) error {
 					held := locker.enter(ctx, token)
 					defer held.leave()
 					held.work(holds)
 					return nil
 				})
+				if err != nil && ctx.Err() == nil {
+					w.with(func() { w.breach(ruleTrue, scope, "the lock of %s fails without a fault: %v", locker.proc, err) })
+					return
+				}
 			}
 		})
 	}
