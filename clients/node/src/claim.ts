@@ -6,7 +6,7 @@ import { Nodes } from './nodes.js'
 import type { Pool } from './pool.js'
 import type { Stand } from './scope.js'
 import type { Settings } from './settings.js'
-import { unstarted, type Offer, type Seat, type SharedSession } from './shared-session.js'
+import { unstarted, type Offer, type Slot, type SharedSession } from './shared-session.js'
 import { idle, jitter, onAbort, toDuration, untilAny } from './time.js'
 
 export const takePath = '/control/jobs/take'
@@ -14,10 +14,10 @@ export const takePath = '/control/jobs/take'
 const minSize = 64 // bytes of a session's room
 const recordWithin = 60_000
 
-/** What one job or lock has in the registry: a seat in a session, a candidacy, a leadership and a run. */
+/** What one job or lock has in the registry: a slot in a session, a candidacy, a leadership and a run. */
 export class Claim {
   readonly nodes: Nodes
-  seat: Seat | undefined
+  slot: Slot | undefined
   readonly #size: number
   #patience = recordWithin
 
@@ -31,7 +31,7 @@ export class Claim {
     return this.pool.usable(this.#size).map(shared => shared.opened.session)
   }
 
-  /** Asks for the scope. If the answer is run, the call has a seat. */
+  /** Asks for the scope. If the answer is run, the call has a slot. */
   async take(request: TakeRequest, giveUp: AbortSignal): Promise<TakeAnswer> {
     const { pool, scope, nodes } = this, offer: Offer = { scope, size: this.#size, opening: pool.opening }
     // Each attempt lists the sessions again, so that no run begins under a lease that has lapsed meanwhile.
@@ -42,7 +42,7 @@ export class Claim {
     try {
       answer = await nodes.command<TakeAnswer>(takePath, { ...request, sessions, open }, giveUp)
       const shared = answer.session && pool.sessionOf(this.settings, answer.session, offer.opening)
-      if (shared && answer.next === 'run') this.#sit(shared, scope, { fence: answer.fenceToken, hasRun: !request.lock })
+      if (shared && answer.next === 'run') this.#occupy(shared, scope, { fence: answer.fenceToken, hasRun: !request.lock })
       return answer
     } finally {
       if (!answer || answer.next === 'take') pool.spendOpening(offer.opening) // it may have opened a session that is of no use
@@ -51,21 +51,21 @@ export class Claim {
     }
   }
 
-  #sit(shared: SharedSession, scope: string, has: Partial<Seat> = {}): Seat {
+  #occupy(shared: SharedSession, scope: string, has: Partial<Slot> = {}): Slot {
     const { settings } = this, won = new AbortController()
-    const seat = this.seat = { shared, scope, size: this.#size, log: settings.log, won, stands: false, fence: 0, hasRun: false, ...has }
+    const slot = this.slot = { shared, scope, size: this.#size, log: settings.log, won, stands: false, fence: 0, hasRun: false, ...has }
     if (settings.store) this.#patience = Math.max(this.#patience, shared.session.ttl) // a long lease is meant to outlast an outage
-    shared.add(seat)
+    shared.add(slot)
     warnOfShortTtl(settings, shared.opened)
-    return seat
+    return slot
   }
 
-  /** Takes a seat in a session, which is opened if necessary. A candidate must not have a job's long lease. */
-  async join(campaigns: boolean, giveUp: AbortSignal): Promise<Seat> {
+  /** Takes a slot in a session, which is opened if necessary. A candidate must not have a job's long lease. */
+  async join(campaigns: boolean, giveUp: AbortSignal): Promise<Slot> {
     const { pool, settings } = this, ttl = toDuration(settings.ttl), scope = campaigns ? this.scope : ''
     while (!giveUp.aborted) {
       const shared = pool.usable(this.#size).find(({ session }) => !campaigns || toDuration(session.ttl) === ttl)
-      if (shared) return this.#sit(shared, scope)
+      if (shared) return this.#occupy(shared, scope)
       if (!pool.opened.aborted) {
         await idle(Infinity, pool.opened, giveUp)
         continue
@@ -74,7 +74,7 @@ export class Claim {
       try {
         const body = { ...await this.identity(giveUp), stands: campaigns ? [this.wish] : [], base: 1, ttl }
         const opened = await this.nodes.command<Opened>('/control/sessions', body, giveUp, ['process'])
-        return this.#sit(pool.sessionOf(settings, opened), scope, { stands: campaigns })
+        return this.#occupy(pool.sessionOf(settings, opened), scope, { stands: campaigns })
       } finally {
         opener.abort('opened')
       }
@@ -90,24 +90,24 @@ export class Claim {
     })
   }
 
-  async stand(seat: Seat, giveUp: AbortSignal): Promise<void> {
-    const { shared } = seat
-    if (seat.stands) return
+  async stand(slot: Slot, giveUp: AbortSignal): Promise<void> {
+    const { shared } = slot
+    if (slot.stands) return
     try {
       await shared.command(this.nodes, 'stand', { ...this.wish, base: shared.session.grants.cursor }, giveUp)
-      seat.stands = true
+      slot.stands = true
     } catch (error) {
-      seat.stands = this.nodes.inDoubt
-      if (seat.stands) shared.retire()
+      slot.stands = this.nodes.inDoubt
+      if (slot.stands) shared.retire()
       if (!isRefused(error, 'session-ended', 'not-found')) throw error
     }
   }
 
-  /** Gives up the seat. A run whose work has not begun gets its attempt back. If that fails, the session does it later, or closes. */
+  /** Gives up the slot. A run whose work has not begun gets its attempt back. If that fails, the session does it later, or closes. */
   async release(): Promise<void> {
-    const { seat } = this
-    if (seat?.hasRun) await this.giveBack(seat.fence)
-    else if (seat) await cleanUp(this.#patience, late => untilAny([late, seat.shared.session.ended], giveUp => this.#vacate(seat, giveUp)))
+    const { slot } = this
+    if (slot?.hasRun) await this.giveBack(slot.fence)
+    else if (slot) await cleanUp(this.#patience, late => untilAny([late, slot.shared.session.ended], giveUp => this.#vacate(slot, giveUp)))
       .catch(() => undefined)
   }
 
@@ -119,12 +119,12 @@ export class Claim {
   report(outcome: Outcome): Promise<void> {
     return cleanUp(this.#patience, async giveUp => {
       for (;;) {
-        let { seat } = this
+        let { slot } = this
         try {
-          await this.#vacate(seat ??= await this.join(false, giveUp), giveUp, outcome)
+          await this.#vacate(slot ??= await this.join(false, giveUp), giveUp, outcome)
           return
         } catch (error) {
-          const hasLapsed = error instanceof Refused && seat?.scope && !seat.shared.session.valid()
+          const hasLapsed = error instanceof Refused && slot?.scope && !slot.shared.session.valid()
           if (isRefused(error, 'limit') && outcome.succeeded) await idle(jitter(1000), giveUp)
           else if (!isRefused(error, 'session-ended') && !hasLapsed) throw error
         }
@@ -133,22 +133,22 @@ export class Claim {
   }
 
   // It withdraws first, so that the session is not elected again.
-  async #vacate(seat: Seat, giveUp: AbortSignal, outcome?: Outcome): Promise<void> {
-    const { shared } = seat, { grants } = shared.session
+  async #vacate(slot: Slot, giveUp: AbortSignal, outcome?: Outcome): Promise<void> {
+    const { shared } = slot, { grants } = shared.session
     let revision: number | undefined
-    this.seat = undefined
+    this.slot = undefined
     try {
-      if (seat.stands) {
+      if (slot.stands) {
         await shared.command(this.nodes, 'withdraw', { selector: this.wish.selector, base: grants.cursor }, giveUp)
           .catch((error: unknown) => { if (!(error instanceof Refused)) throw error }) // it has no candidacy, or the session has ended
-        seat.stands = false
+        slot.stands = false
       }
-      const claim = { scope: seat.scope, fenceToken: seat.fence }, request = outcome ? { finished: [outcome] } : { givenUp: [claim] }
-      if (seat.fence) grants.spend(claim, Infinity)
-      if (outcome || seat.fence) revision = await shared.resign(this.nodes, request, giveUp)
+      const claim = { scope: slot.scope, fenceToken: slot.fence }, request = outcome ? { finished: [outcome] } : { givenUp: [claim] }
+      if (slot.fence) grants.spend(claim, Infinity)
+      if (outcome || slot.fence) revision = await shared.resign(this.nodes, request, giveUp)
     } finally {
-      if (seat.stands) shared.retire()
-      shared.remove(seat, revision)
+      if (slot.stands) shared.retire()
+      shared.remove(slot, revision)
     }
   }
 }

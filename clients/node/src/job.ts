@@ -1,4 +1,4 @@
-import type { Begun } from './errand.js'
+import type { Begun } from './contender.js'
 import { Completed, ifSet, Key, longestRun } from './key.js'
 import { leaseOf, type JobLease, type Work } from './lease.js'
 import type { JobOptions } from './options.js'

@@ -4,7 +4,7 @@ import { isRefused, isUnsupported, Refused, Unavailable } from './errors.js'
 import type { Key } from './key.js'
 import { leaderOf, ledBy } from './leaders.js'
 import { longPoll, type Nodes } from './nodes.js'
-import type { Seat } from './shared-session.js'
+import type { Slot } from './shared-session.js'
 import { now } from './time.js'
 
 /** The fields of BeginRun without which an older node runs a job correctly. */
@@ -15,7 +15,7 @@ const askAgain = 60_000
 interface Question {
   nodes: Nodes
   /** Where this process campaigns. */
-  seat: Seat
+  slot: Slot
   linearizable: boolean
   giveUp: AbortSignal
 }
@@ -62,7 +62,7 @@ export class OldNodes {
     return { ...answer, fenceToken: 0, next: !answer.crowded ? 'campaign' : request.noWait ? 'stop' : 'watch' }
   }
 
-  async explain({ nodes, seat: { scope, shared: { opened, session } }, linearizable, giveUp }: Question): Promise<Explained> {
+  async explain({ nodes, slot: { scope, shared: { opened, session } }, linearizable, giveUp }: Question): Promise<Explained> {
     const query = `scope=${encodeURIComponent(scope)}&linearizable=${String(linearizable)}`
     const read = <T>(path: string): Promise<T> => linearizable
       ? nodes.insist({ path, cancel: [giveUp] }, giveUp)

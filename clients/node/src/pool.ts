@@ -1,7 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import type { Opened } from './api.js'
-import type { Errand } from './errand.js'
-import { Lines } from './lines.js'
 import { OldNodes } from './old-nodes.js'
 import type { Settings } from './settings.js'
 import { keepIdle, SharedSession, type Offer } from './shared-session.js'
@@ -32,7 +30,6 @@ export class Pool {
   opening = randomUUID()
   /** It is not aborted while a request may open the session that the other calls wait for. */
   opened = AbortSignal.abort()
-  readonly lines = new Lines<Errand>()
   #calls = 0
   #cancelIdle: (() => void) | undefined
 

@@ -21,7 +21,7 @@ const delaysExit = 5000
 const outlastStore = 3_600_000 // in direct mode, a lease does not run out while the store is down
 
 /** A call's part in a session. */
-export interface Seat {
+export interface Slot {
   shared: SharedSession
   /** It is empty if the call only reports a result. */
   scope: string
@@ -49,11 +49,11 @@ interface Owner {
   closed(shared: SharedSession): void
 }
 
-/** Renews one session, gives each seat the election for its own scope, releases what no call wants, and closes the session. */
+/** Renews one session, gives each slot the election for its own scope, releases what no call wants, and closes the session. */
 export class SharedSession {
   readonly session: Session
   readonly #nodes: Nodes
-  readonly #seats = new Map<string | Seat, Seat>() // by scope, if they have one
+  readonly #slots = new Map<string | Slot, Slot>() // by scope, if they have one
   readonly #offers = new Map<string, Offer>()
   readonly #unclaimed = new Map<string, Leadership>()
   readonly #closed = new AbortController()
@@ -66,7 +66,7 @@ export class SharedSession {
   #cancelIdle: (() => void) | undefined
 
   constructor(private readonly settings: Settings, private readonly owner: Owner, readonly opened: Opened) {
-    const log: Log = message => { for (const each of new Set([...this.#seats.values()].map(seat => seat.log))) each(message) }
+    const log: Log = message => { for (const each of new Set([...this.#slots.values()].map(slot => slot.log))) each(message) }
     this.#nodes = new Nodes(settings, { steers: owner.sockets, log })
     this.session = new Session(settings, this.#nodes, opened, leadership => { this.#deliver(leadership) })
     this.session.grants.lingers = claim => void this.#release(claim, false)
@@ -97,22 +97,22 @@ export class SharedSession {
     this.#review(offer.scope)
   }
 
-  add(seat: Seat): void {
-    this.#seats.set(seat.scope || seat, seat)
-    this.#used += seat.size
-    const early = this.#unclaimed.get(seat.scope)
-    if (early && this.#unclaimed.delete(seat.scope)) this.#deliver(early)
+  add(slot: Slot): void {
+    this.#slots.set(slot.scope || slot, slot)
+    this.#used += slot.size
+    const early = this.#unclaimed.get(slot.scope)
+    if (early && this.#unclaimed.delete(slot.scope)) this.#deliver(early)
   }
 
-  /** `releasedAt` is the revision of the seat's resignation, if a node has confirmed one. */
-  remove(seat: Seat, releasedAt: number | undefined): void {
-    const claim = { scope: seat.scope, fenceToken: seat.fence }
-    this.#seats.delete(seat.scope || seat)
-    this.#used -= seat.size
-    if (seat.fence && releasedAt === undefined) void this.#release(claim, seat.hasRun)
-    else if (seat.fence) this.session.grants.spend(claim, releasedAt ?? 0)
+  /** `releasedAt` is the revision of the slot's resignation, if a node has confirmed one. */
+  remove(slot: Slot, releasedAt: number | undefined): void {
+    const claim = { scope: slot.scope, fenceToken: slot.fence }
+    this.#slots.delete(slot.scope || slot)
+    this.#used -= slot.size
+    if (slot.fence && releasedAt === undefined) void this.#release(claim, slot.hasRun)
+    else if (slot.fence) this.session.grants.spend(claim, releasedAt ?? 0)
     this.#stopWhenIdle()
-    this.#review(seat.scope)
+    this.#review(slot.scope)
   }
 
   /** Takes no new calls, because a request without an answer may still win a scope. Views will show that. */
@@ -130,7 +130,7 @@ export class SharedSession {
   /** Keeps the process alive while a session without calls closes, but only for a few seconds in all. */
   async awaitClose(): Promise<void> {
     this.stop()
-    if (this.#seats.size + this.#offers.size > 0) return
+    if (this.#slots.size + this.#offers.size > 0) return
     const left = (this.#exitBy ??= now() + Math.min(this.session.ttl, delaysExit)) - now()
     if (left > 0) await sleep(left, this.#closed.signal)
   }
@@ -151,18 +151,18 @@ export class SharedSession {
   }
 
   #stopWhenIdle(): void {
-    const stop = (): void => { if (this.#seats.size === 0) this.stop() }, { session } = this
-    if (this.#seats.size > 0) return
+    const stop = (): void => { if (this.#slots.size === 0) this.stop() }, { session } = this
+    if (this.#slots.size > 0) return
     this.#cancelIdle?.()
     this.#cancelIdle = afterIdle(keepIdle, this.#isRetired ? () => void idle(Infinity, session.ready, session.ended).then(stop) : stop)
   }
 
   #deliver(leadership: Leadership): void {
-    const { scope, fenceToken } = leadership.token, seat = this.#seats.get(scope)
-    if (seat && (seat.fence ||= fenceToken) === fenceToken) {
-      leadership.log = seat.log
-      seat.leadership = leadership
-      seat.won.abort('elected')
+    const { scope, fenceToken } = leadership.token, slot = this.#slots.get(scope)
+    if (slot && (slot.fence ||= fenceToken) === fenceToken) {
+      leadership.log = slot.log
+      slot.leadership = leadership
+      slot.won.abort('elected')
     } else {
       leadership.log = () => undefined
       this.#unclaimed.set(scope, leadership)
@@ -172,9 +172,9 @@ export class SharedSession {
 
   // Releases a scope that was won for a call that has left, and closes the session if that is due.
   #review(scope: string): void {
-    const unwanted = !this.#seats.has(scope) && !this.#offers.has(scope) && this.#unclaimed.get(scope)
+    const unwanted = !this.#slots.has(scope) && !this.#offers.has(scope) && this.#unclaimed.get(scope)
     if (unwanted && this.#unclaimed.delete(scope)) void this.#release(unwanted.claim, this.#isRetired)
-    if (!this.#isStopped || this.#seats.size > 0) return
+    if (!this.#isStopped || this.#slots.size > 0) return
     if (!this.#isClosing && (this.#offers.size + this.#releases === 0 || this.session.ended.aborted)) void this.#close()
     if (this.#closed.signal.aborted && this.#offers.size === 0) this.owner.closed(this) // their answers must not make it look new
   }

@@ -1,5 +1,5 @@
 import type { Result } from './api.js'
-import { Errand, type Begun, type Wish } from './errand.js'
+import { Contender, type Begun, type Wish } from './contender.js'
 import { GaveUp, messageOf, NotRecorded, Unavailable } from './errors.js'
 import type { Key } from './key.js'
 import type { LeadOptions } from './options.js'
@@ -14,7 +14,7 @@ const lateBy = 250 // how long a call waits for a pending request after its time
 const releaseWithin = 5000
 const delaysExit = 2000 // for the pending request of a call whose work never began
 
-/** One call of lead, once or oncePer, as its caller sees it. It only says whether it wants the scope, and its errand does the rest. */
+/** One call of lead, once or oncePer, as its caller sees it. It only says whether it wants the scope, and its contender does the rest. */
 export class Turn implements Wish {
   readonly scope: string
   readonly stand: Stand
@@ -47,31 +47,31 @@ export class Turn implements Wish {
   /** Waits for the scope, calls the work, and settles as that does. With a key, it records the result. */
   take<T>(work: (begun: Begun) => Promise<T>, key?: Key): Promise<T> {
     return closable(this.options.signal, async signal => {
-      const errand = new Errand(this.settings, this, key), deadline = now() + this.#timeout
-      const begun = await this.#acquire(errand, signal, deadline)
+      const contender = new Contender(this.settings, this, key), deadline = now() + this.#timeout
+      const begun = await this.#acquire(contender, signal, deadline)
       const forget = onAbort(signal, () => { begun.leadership.stop('the signal was aborted') })
       const working = work(begun)
-      await errand.hold(begun, working)
+      await contender.hold(begun, working)
       const result = await working.then((): Result => ({ succeeded: true }), failureOf)
       forget()
-      const finishing = errand.finish(key && { ...begun.leadership.claim, ...result })
+      const finishing = contender.finish(key && { ...begun.leadership.claim, ...result })
       await (key && result.succeeded ? this.#confirm(finishing) : this.#awaitRelease(settled(finishing), signal, deadline))
       return working
     })
   }
 
-  async #acquire(errand: Errand, signal: AbortSignal, deadline: number): Promise<Begun> {
-    const timedOut = (): GaveUp => new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, errand.why].filter(Boolean).join(': '))
+  async #acquire(contender: Contender, signal: AbortSignal, deadline: number): Promise<Begun> {
+    const timedOut = (): GaveUp => new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, contender.why].filter(Boolean).join(': '))
     const cancels = [
       after(this.#timeout, () => { this.#over.abort('timeout') }),
       after(this.#timeout + lateBy, () => { this.endWait(timedOut()) }),
       onAbort(signal, () => { this.endWait(new GaveUp(`gave up on ${this.scope}: the signal was aborted`, { cause: signal.reason })) }),
     ]
-    const acquiring = errand.acquire().catch((error: unknown) => { this.endWait(error instanceof Unavailable ? timedOut() : error) })
+    const acquiring = contender.acquire().catch((error: unknown) => { this.endWait(error instanceof Unavailable ? timedOut() : error) })
     const begun = await Promise.race([acquiring, new Promise<undefined>(resolve => onAbort(this.left, () => { resolve(undefined) }))])
     for (const cancel of cancels) cancel()
     if (begun && !this.left.aborted) return begun
-    const done = settled(acquiring.then(() => errand.finish()))
+    const done = settled(acquiring.then(() => contender.finish()))
     void closable(undefined, () => sleep(delaysExit, done))
     await sleep(Math.min(lateBy, deadline + lateBy - now()), done)
     throw this.left.reason

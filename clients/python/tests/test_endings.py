@@ -22,7 +22,7 @@ from leadership._options import Json
 from .support import DIRECT, PATIENCE, Postgres, Send, background, intercepting, until
 from .test_sharing import SharingCase
 
-INTERRUPTED = ("_threads.py", "_call.py", "_job.py", "_holder.py", "_errand.py", "_loop.py", "_monitor.py", "_campaign.py")
+INTERRUPTED = ("_threads.py", "_call.py", "_job.py", "_holder.py", "_contender.py", "_loop.py", "_monitor.py", "_campaign.py")
 
 
 def interrupt(call: Callable[[], object], after: int) -> KeyboardInterrupt | None:

@@ -1,4 +1,4 @@
-"""What one call has in the registry: a seat in a session, a candidacy, a leadership and a run. It runs in the pool's loop."""
+"""What one call has in the registry: a slot in a session, a candidacy, a leadership and a run. It runs in the pool's loop."""
 
 import contextlib
 import json
@@ -11,7 +11,7 @@ from ._loop import Condition, until
 from ._nodes import Command, Unavailable
 from ._options import Json
 from ._pool import Offer
-from ._shared_session import UNSTARTED, Seat, SharedSession
+from ._shared_session import UNSTARTED, Slot, SharedSession
 from ._state import Session
 
 TAKE = "/control/jobs/take"
@@ -24,7 +24,7 @@ class Claim:
     def __init__(self, call: Call) -> None:
         self._call, self._pool, self.link = call, call.pool, call.pool.link()
         self._size = max(_MIN_SIZE, len(json.dumps(list(call.stand["selector"].values()))))
-        self.seat: Seat | None = None
+        self.slot: Slot | None = None
 
     def session_fields(self, base: int) -> Json:
         """Return the fields of TakeRun that describe the caller's sessions."""
@@ -32,7 +32,7 @@ class Claim:
         return {"open": opening, "sessions": [shared.id for shared in self._pool.usable(self._size)]}
 
     async def take(self, request: Json, give_up: Condition) -> Json:
-        """Ask for the scope. If the answer is run, the call has a seat."""
+        """Ask for the scope. If the answer is run, the call has a slot."""
         pool, link, answer = self._pool, self.link, {}
         offer = pool.offers[self._call.scope] = Offer(self._call.scope, self._size, request.get("open", {}).get("requestId", ""))
         command = Command(request)
@@ -49,7 +49,7 @@ class Claim:
             if opened := answer.get("session"):
                 shared = pool.session_of(opened, link, offer.opening)
                 if answer["next"] == "run":
-                    self._sit(shared, self._call.scope, answer)
+                    self._occupy(shared, self._call.scope, answer)
             return answer
         finally:
             link.before_sending = bool
@@ -58,57 +58,57 @@ class Claim:
             if answer.get("next", "take") == "take":  # it may have opened a session that is of no use
                 pool.spend_opening(offer.opening)
 
-    def _sit(self, shared: SharedSession, scope: str, taken: Json | None = None) -> Seat:
+    def _occupy(self, shared: SharedSession, scope: str, taken: Json | None = None) -> Slot:
         call = self._call
         own = call.state.session = Session(shared.id, 0, shared.state.session.interval)
-        seat = self.seat = Seat(call, shared, scope, self._size, own)
+        slot = self.slot = Slot(call, shared, scope, self._size, own)
         if taken:
-            seat.fence, seat.has_run = taken["fenceToken"], bool(call.key)
+            slot.fence, slot.has_run = taken["fenceToken"], bool(call.key)
             own.cursor = max(taken["revision"], taken["session"]["revision"])
             if grant := taken.get("grant"):
                 own.has_view, own.grants = True, {scope: grant}
         if self._pool.is_direct:  # a long lease is meant to outlast an outage of the store
             call.record_within = max(call.record_within, shared.granted_ttl)
-        shared.add(seat)
-        return seat
+        shared.add(slot)
+        return slot
 
-    async def join(self, scope: str, give_up: Condition) -> Seat:
-        """Take a seat in a session, which is opened if necessary. A candidate must not have a job's long lease."""
+    async def join(self, scope: str, give_up: Condition) -> Slot:
+        """Take a slot in a session, which is opened if necessary. A candidate must not have a job's long lease."""
         pool = self._pool
         while not give_up():
             for shared in pool.usable(self._size):
                 if not scope or shared.granted_ttl == round(self._call.ttl, 3):
-                    return self._sit(shared, scope)
+                    return self._occupy(shared, scope)
             if not pool.is_opening:
-                seat = self._sit(await pool.open_session(self.link, [self._call.stand] if scope else [], give_up), scope)
-                seat.stands = bool(scope)
-                return seat
+                slot = self._occupy(await pool.open_session(self.link, [self._call.stand] if scope else [], give_up), scope)
+                slot.stands = bool(scope)
+                return slot
             await until(lambda: not pool.is_opening or give_up())
         raise Unavailable("no session was opened in time")
 
-    async def stand(self, seat: Seat, give_up: Condition) -> None:
-        if seat.stands:
+    async def stand(self, slot: Slot, give_up: Condition) -> None:
+        if slot.stands:
             return
-        request = {**self._call.stand, "base": seat.shared.state.session.cursor}
+        request = {**self._call.stand, "base": slot.shared.state.session.cursor}
         try:
-            await seat.shared.command(self.link, "stand", request, lambda: seat.session.ended or give_up())
-            seat.stands = True
+            await slot.shared.command(self.link, "stand", request, lambda: slot.session.ended or give_up())
+            slot.stands = True
         except Refused as refusal:
             if refusal.code not in SESSION_IS_OVER:
                 raise
         finally:
-            if self.link.in_doubt and not seat.stands:
-                seat.stands = True
-                seat.shared.retire()
+            if self.link.in_doubt and not slot.stands:
+                slot.stands = True
+                slot.shared.retire()
 
     async def release(self) -> None:
-        """Give up the seat. A run whose work has not begun gets its attempt back."""
-        if (seat := self.seat) and seat.has_run and not self._call.has_begun:
-            await self.report(seat.fence, UNSTARTED)
-        elif seat:
+        """Give up the slot. A run whose work has not begun gets its attempt back."""
+        if (slot := self.slot) and slot.has_run and not self._call.has_begun:
+            await self.report(slot.fence, UNSTARTED)
+        elif slot:
             is_late, soon = self._pool.patience(self._call.record_within), _clock.now() + _RETRY_AFTER
             with contextlib.suppress(Unavailable, Refused):  # the session does it later, or closes
-                await self._vacate(seat, None, lambda: is_late() or (seat.shared.state.session.ended and _clock.now() >= soon))
+                await self._vacate(slot, None, lambda: is_late() or (slot.shared.state.session.ended and _clock.now() >= soon))
 
     async def report(self, fence: int, result: Json) -> str:
         """Record a result and release the scope. Return why that has failed, or "". Any session of the member can do it."""
@@ -117,34 +117,34 @@ class Claim:
             {"scope": self._call.scope, "fenceToken": fence, **result},
         )
         while not give_up():
-            seat = self.seat
+            slot = self.slot
             try:
-                await self._vacate(seat := seat or await self.join("", give_up), outcome, give_up)
+                await self._vacate(slot := slot or await self.join("", give_up), outcome, give_up)
                 return ""
             except Unavailable:
                 if not result["succeeded"]:  # the run counts as interrupted
                     break
                 await until(give_up, _clock.now() + _RETRY_AFTER)
             except Refused as refusal:
-                if not seat or not (refusal.code in SESSION_IS_OVER or (seat.scope and seat.shared.state.session.ended)):
+                if not slot or not (refusal.code in SESSION_IS_OVER or (slot.scope and slot.shared.state.session.ended)):
                     return str(refusal)
         return self.link.limit or "no node answered in time"
 
-    async def _vacate(self, seat: Seat, outcome: Json | None, give_up: Condition) -> None:
+    async def _vacate(self, slot: Slot, outcome: Json | None, give_up: Condition) -> None:
         """Withdraw first, so that the session is not elected again."""
-        shared = seat.shared
+        shared = slot.shared
         try:
-            if seat.stands:
+            if slot.stands:
                 with contextlib.suppress(Refused):  # it has no candidacy, or the session has ended
                     request = {"selector": self._call.stand["selector"], "base": shared.state.session.cursor}
                     await shared.command(self.link, "withdraw", request, give_up)
-                seat.stands = False
-            seat.session.ended = True
-            if outcome or seat.fence:
-                request = {"finished": [outcome]} if outcome else {"givenUp": [{"scope": seat.scope, "fenceToken": seat.fence}]}
+                slot.stands = False
+            slot.session.ended = True
+            if outcome or slot.fence:
+                request = {"finished": [outcome]} if outcome else {"givenUp": [{"scope": slot.scope, "fenceToken": slot.fence}]}
                 await shared.command(self.link, "resign", request, give_up)
         finally:
-            if seat.stands:
+            if slot.stands:
                 shared.retire()
-            self.seat, seat.session.ended = None, True
-            shared.remove(seat)
+            self.slot, slot.session.ended = None, True
+            shared.remove(slot)

@@ -6,11 +6,10 @@ import os
 import secrets
 import threading
 from collections.abc import Hashable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from . import _clock, _native
 from ._identity import Identity
-from ._line import Lines
 from ._link import Link
 from ._loop import Condition, Loop
 from ._nodes import Connections
@@ -21,10 +20,13 @@ from ._shared_session import KEEP_IDLE, SharedSession
 from ._store import Store
 from ._throttle import Throttle
 
-if TYPE_CHECKING:
-    from ._errand import Errand
-
 _MAX_IDLE_POOLS = 4  # calls that each have their own labels must not use up the member's sessions
+
+
+class _Contender(Protocol):
+    def wake(self) -> None: ...
+
+    def tick(self, now: float) -> None: ...
 
 
 @dataclasses.dataclass(eq=False)
@@ -58,8 +60,7 @@ class Pool:
         self._throttle = None if self.is_direct else Throttle(self.loop)
         self.sessions: dict[int, SharedSession] = {}
         self.offers: dict[str, Offer] = {}  # by scope
-        self.errands: set[Errand] = set()
-        self.lines: Lines[Errand] = Lines()
+        self.contenders: set[_Contender] = set()
         self.used = _clock.now()
         self.is_opening = False  # a call opens the session that the others wait for
         self.opening = secrets.token_hex(16)  # takes with the same value open one session
@@ -84,8 +85,8 @@ class Pool:
             return self.session_of(await link.command("/control/sessions", request, give_up, ("process",)), link)
         finally:
             self.is_opening = False
-            for errand in self.errands:
-                errand.wake()
+            for contender in self.contenders:
+                contender.wake()
 
     def session_of(self, opened: Json, link: Link, opening: str | None = None) -> SharedSession:
         """Return the session of an answer, and start to renew it if it is new."""
@@ -102,16 +103,19 @@ class Pool:
             warn_of_short_ttl(self.identity.ttl, opened.get("safeTtl"))
         return shared
 
+    def closed(self, shared: SharedSession) -> None:
+        del self.sessions[shared.id]
+
     def spend_opening(self, opening: str | None) -> None:
         if opening == self.opening:
             self.opening = secrets.token_hex(16)
 
     def _tick(self, now: float) -> bool:
         """Report whether the pool is still open."""
-        for errand in self.errands:
-            errand.tick(now)
+        for contender in self.contenders:
+            contender.tick(now)
         is_open = self._process.pools.get(self._key) is self
-        if is_open and not (self.errands or self.sessions) and now >= self.used + KEEP_IDLE:
+        if is_open and not (self.contenders or self.sessions) and now >= self.used + KEEP_IDLE:
             self._process.close(self._key)
         return is_open
 
@@ -131,7 +135,7 @@ class _Process:
             return pool
         identity.cluster.prepare()
         with self.lock:
-            for idle in [other for other, pool in self.pools.items() if not pool.errands][:-_MAX_IDLE_POOLS]:
+            for idle in [other for other, pool in self.pools.items() if not pool.contenders][:-_MAX_IDLE_POOLS]:
                 self.close(idle)
             return self.pools.setdefault(key, Pool(identity, self, key))
 

@@ -1,25 +1,24 @@
-"""A session of a pool. Each call has a seat in one, through which it sees the lease and the grant of its own scope."""
+"""A session of a pool. Each call has a slot in one, through which it sees the lease and the grant of its own scope."""
 
+import _thread
 import contextlib
 import dataclasses
 import functools
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from . import _clock, _old_nodes
 from ._campaign import SESSION_IS_OVER, Campaign
 from ._errors import Refused
 from ._holder import Holder
+from ._identity import Identity
 from ._link import Link
-from ._loop import Condition, until
+from ._loop import Condition, Loop, until
 from ._monitor import Monitor
-from ._nodes import Unavailable
+from ._nodes import Connections, Unavailable
 from ._options import Json
 from ._state import Session, State
-
-if TYPE_CHECKING:
-    from ._pool import Pool
 
 KEEP_IDLE = 2  # seconds for which an unused session or pool stays open
 UNSTARTED: Json = {"succeeded": False, "unstarted": True, "error": "the work was not started"}
@@ -31,7 +30,7 @@ _OUTLAST_STORE = 3600  # seconds; in direct mode, a lease does not run out while
 
 
 @dataclasses.dataclass(eq=False)
-class Seat:
+class Slot:
     call: Holder
     shared: "SharedSession"
     scope: str  # empty if the call only reports a result
@@ -41,6 +40,20 @@ class Seat:
     fence: int = 0  # of the call's leadership
     has_run: bool = False  # a run may have begun under that fence
     stale_until: float | None = None  # a lease whose renewal was overdue when the call came
+
+
+class _Pool(Protocol):
+    identity: Identity
+    lock: _thread.RLock
+    connections: Connections
+    loop: Loop
+    is_direct: bool
+
+    def link(self, *, warns: bool) -> Link: ...
+
+    def patience(self, seconds: float) -> Condition: ...
+
+    def closed(self, shared: "SharedSession") -> None: ...
 
 
 class _Relay(State):
@@ -56,16 +69,16 @@ class _Relay(State):
 class SharedSession(Campaign):
     """Renews the session, releases what no call wants, and closes it. Once stopped, it closes right after its last call."""
 
-    def __init__(self, pool: "Pool", opened: Json) -> None:
+    def __init__(self, pool: _Pool, opened: Json) -> None:
         super().__init__(pool.identity, {}, Monitor(pool.lock), pool.connections)
         self._pool, self.state = pool, _Relay(self.ttl, self._inform_all)
         self.id: int = opened["session"]
         self.path = f"/control/sessions/{self.id}"
         self.granted_ttl = float(opened["ttl"].removesuffix("s"))
         self.offers: dict[str, int] = {}  # by scope, the size of each pending take that may begin a run here
-        self._seats: set[Seat] = set()
+        self._slots: set[Slot] = set()
         self._spent: dict[str, tuple[int, float]] = {}  # by scope, the latest released fence, and when to release it again
-        self._used, self._seated = _clock.now(), 0
+        self._used, self._occupied = _clock.now(), 0
         self._is_retired = False
 
     def _start_driver(self) -> None:
@@ -73,27 +86,27 @@ class SharedSession(Campaign):
 
     def has_room(self, size: int) -> bool:
         is_open = not (self._is_retired or self.state.stopping or self.state.has_ended(_clock.now()))
-        return is_open and self._seated + sum(self.offers.values()) + size <= _ROOM
+        return is_open and self._occupied + sum(self.offers.values()) + size <= _ROOM
 
     def retire(self) -> None:
         """Take no new calls, because a request without an answer may still win a scope. Views will show that."""
         self._is_retired, self._used = True, _clock.now()
 
-    def add(self, seat: Seat) -> None:
+    def add(self, slot: Slot) -> None:
         session, now = self.state.session, _clock.now()
         if self._is_overdue(now):  # new work must not start on the rest of a lease
-            seat.stale_until = session.until
-        if seat.session.grants:
-            session.taken_at = max(session.taken_at, seat.session.cursor)
-        self._seats.add(seat)
-        self._seated += seat.size
-        self._inform(seat, now)
+            slot.stale_until = session.until
+        if slot.session.grants:
+            session.taken_at = max(session.taken_at, slot.session.cursor)
+        self._slots.add(slot)
+        self._occupied += slot.size
+        self._inform(slot, now)
 
-    def remove(self, seat: Seat) -> None:
-        self._seats.remove(seat)
-        self._used, self._seated = _clock.now(), self._seated - seat.size
-        if seat.fence:
-            self._spend(seat.scope, seat.fence)
+    def remove(self, slot: Slot) -> None:
+        self._slots.remove(slot)
+        self._used, self._occupied = _clock.now(), self._occupied - slot.size
+        if slot.fence:
+            self._spend(slot.scope, slot.fence)
         if self.state.stopping:
             self.monitor.notify()
 
@@ -116,32 +129,32 @@ class SharedSession(Campaign):
             del self._spent[next(iter(self._spent))]
 
     def _inform_all(self, now: float) -> None:
-        for seat in self._seats:
-            self._inform(seat, now)
+        for slot in self._slots:
+            self._inform(slot, now)
 
-    def _inform(self, seat: Seat, now: float) -> None:
-        own, session = seat.session, self.state.session
-        if self.error and not seat.call.error:
-            seat.call.stop(self.error)
+    def _inform(self, slot: Slot, now: float) -> None:
+        own, session = slot.session, self.state.session
+        if self.error and not slot.call.error:
+            slot.call.stop(self.error)
         if own.ended:
             return
         before = own.until is None, own.has_view, own.grants
         own.ended = session.ended
-        if session.until != seat.stale_until:
+        if session.until != slot.stale_until:
             own.until = session.until
-        grant = session.grants.get(seat.scope)
+        grant = session.grants.get(slot.scope)
         fence = grant["token"]["fenceToken"] if grant else 0
-        if session.has_view and (session.cursor >= own.cursor or (not own.has_view and fence == seat.fence)):
+        if session.has_view and (session.cursor >= own.cursor or (not own.has_view and fence == slot.fence)):
             own.has_view, own.grants = True, {}
-            if grant and fence > self._spent.get(seat.scope, (0, 0))[0]:
-                own.grants, seat.fence = {seat.scope: grant}, seat.fence or fence
+            if grant and fence > self._spent.get(slot.scope, (0, 0))[0]:
+                own.grants, slot.fence = {slot.scope: grant}, slot.fence or fence
         if own.ended or before != (own.until is None, own.has_view, own.grants):
-            seat.call.state.advance(now)
-            seat.call.monitor.notify()
+            slot.call.state.advance(now)
+            slot.call.monitor.notify()
 
     def _unwanted(self) -> str | None:
         """Return a scope that was won for a call that has left, or whose release has not taken effect."""
-        wanted, now = {seat.scope for seat in self._seats} | self.offers.keys(), _clock.now()
+        wanted, now = {slot.scope for slot in self._slots} | self.offers.keys(), _clock.now()
         for scope, grant in () if self.state.session.ended else self.state.session.grants.items():
             spent, again = self._spent.get(scope, (0, math.inf))
             if now >= again if grant["token"]["fenceToken"] <= spent else scope not in wanted:
@@ -151,7 +164,7 @@ class SharedSession(Campaign):
     def _must_close(self) -> bool:
         state, now = self.state, _clock.now()
         is_idle = now >= self._used + KEEP_IDLE and not (self._is_retired and state.session.until and self._is_overdue(now))
-        return not self._seats and (state.session.ended or (not self.offers and (state.stopping or is_idle)))
+        return not self._slots and (state.session.ended or (not self.offers and (state.stopping or is_idle)))
 
     async def _tend(self) -> None:
         link = self._pool.link(warns=False)
@@ -165,7 +178,7 @@ class SharedSession(Campaign):
         self._done = True
         self.monitor.notify()
         await until(lambda: not self.offers)  # their answers must not make it look new
-        del self._pool.sessions[self.id]
+        self._pool.closed(self)
 
     async def _release(self, link: Link, scope: str) -> None:
         session = self.state.session

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, ParamSpec, TypeVar, Unpack
 from ._call import Call
 from ._campaign import Campaign
 from ._completion import UnfinishedWork, check_function, completed, finished
-from ._errand import Errand
+from ._contender import Contender
 from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
@@ -138,7 +138,7 @@ def _leading(scope: str | Scope, options: LeadOptions, statements: list[Callable
     if statements:
         call.is_forsaken = lambda: not statements[0]()
     try:
-        Errand(call).start()
+        Contender(call).start()
         lease = Lease(call, call.monitor.wait(call.poll, call.leave_by))
         call.has_begun = True
         yield lease
@@ -186,7 +186,7 @@ def watch(pattern: str = "", **options: Unpack[ClusterOptions]) -> Generator[Eve
 def _run_job(job: Job, work: Callable[[Lease], T]) -> Outcome[T]:
     with contextlib.suppress(AlreadyDone), job.confirming():
         try:
-            Errand(job).start()
+            Contender(job).start()
             tenure = job.monitor.wait(job.poll, job.leave_by)
             with job.recording(tenure):
                 lease = Lease(job, tenure, job)

@@ -13,7 +13,7 @@ from . import _testing
 from ._call import Call
 from ._campaign import Campaign
 from ._completion import check_function, completed_async, finished
-from ._errand import Errand
+from ._contender import Contender
 from ._errors import LeaseEnded
 from ._holder import Holder
 from ._identity import identify
@@ -94,7 +94,7 @@ async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncItera
     check_names(options, LeadOptions)
     call = Call(scope, options)
     try:
-        Errand(call).start()
+        Contender(call).start()
         tenure = await call.monitor.wait_async(call.poll, call.leave_by)
         async with _cancelling(call, tenure):
             call.has_begun = True
@@ -144,7 +144,7 @@ async def close() -> None:
 async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T]:
     with contextlib.suppress(AlreadyDone), job.confirming():
         try:
-            Errand(job).start()
+            Contender(job).start()
             tenure = await job.monitor.wait_async(job.poll, job.leave_by)
             with job.recording(tenure):
                 async with _cancelling(job, tenure):

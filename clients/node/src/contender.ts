@@ -6,6 +6,7 @@ import { Busy, GaveUp, isRefused, LeadershipError, Unavailable } from './errors.
 import { ifSet, type Key } from './key.js'
 import { leaderOf, ledBy } from './leaders.js'
 import type { Leadership } from './leadership.js'
+import { Lines } from './lines.js'
 import { longPoll, Nodes } from './nodes.js'
 import { askKey, ofBegin } from './old-nodes.js'
 import type { LeadOptions } from './options.js'
@@ -13,7 +14,7 @@ import { Pool } from './pool.js'
 import type { Stand } from './scope.js'
 import type { Session } from './session.js'
 import type { Settings } from './settings.js'
-import type { Seat } from './shared-session.js'
+import type { Slot } from './shared-session.js'
 import { afterIdle, idle, jitter, now, onAbort, toDuration, untilAny } from './time.js'
 
 const pollEvery = 250, reportEvery = 2000, retryAfter = 1000
@@ -22,6 +23,7 @@ const watchAfter = 1000 // a job that gets its turn sooner does not watch, becau
 const standAfter = 500 // priorities and rebalancing move a lock only if its holder campaigns
 const vacant = 'no leader has been elected yet'
 
+const lines = new WeakMap<Pool, Lines<Contender>>()
 let arrivals = 0
 
 /** What the caller of a job or lock wants. */
@@ -45,9 +47,10 @@ export interface Begun {
 }
 
 /** Serves one job or lock: it gets the scope and cleans up, also after the caller has left. It does not keep the process alive. */
-export class Errand {
+export class Contender {
   readonly arrival = arrivals++
   readonly #pool: Pool
+  readonly #lines: Lines<Contender>
   readonly #claim: Claim
   readonly #callId = randomUUID()
   readonly #asked = new AbortController()
@@ -62,6 +65,7 @@ export class Errand {
   /** The caller must in the end call {@link finish}. */
   constructor(private readonly settings: Settings, private readonly wish: Wish, private readonly key: Key | undefined) {
     this.#pool = Pool.enter(settings, wish.stand.priority)
+    lines.set(this.#pool, this.#lines = lines.get(this.#pool) ?? new Lines())
     this.#claim = new Claim(settings, this.#pool, wish.scope, wish.stand)
   }
 
@@ -70,8 +74,8 @@ export class Errand {
     return this.#claim.nodes.trouble || (this.#obstacle?.detail ?? '')
   }
 
-  get #first(): Errand {
-    return this.#pool.lines.first(this.wish.scope) ?? this
+  get #first(): Contender {
+    return this.#lines.first(this.wish.scope) ?? this
   }
 
   get #hasLeft(): boolean {
@@ -102,14 +106,14 @@ export class Errand {
 
   /** Waits for the work. If it outlasts its leadership, the next call gets the scope meanwhile. */
   async hold({ leadership, session }: Begun, work: Promise<unknown>): Promise<void> {
-    const claim = this.#claim, { seat } = claim
-    if (!seat) return
-    seat.hasRun = false // its attempt counts now
+    const claim = this.#claim, { slot } = claim
+    if (!slot) return
+    slot.hasRun = false // its attempt counts now
     const release = (): void => {
       this.#isLeaving = true
-      this.#pending = Promise.resolve(this.#pending).then(() => claim.release()).then(() => { this.#pool.lines.leave(seat.scope, this) })
+      this.#pending = Promise.resolve(this.#pending).then(() => claim.release()).then(() => { this.#lines.leave(slot.scope, this) })
     }
-    const stand = (): void => { if (leadership.held()) this.#pending = claim.stand(seat, leadership.stopped).catch(() => undefined) }
+    const stand = (): void => { if (leadership.held()) this.#pending = claim.stand(slot, leadership.stopped).catch(() => undefined) }
     const cancels = this.key ? [] : [afterIdle(standAfter, stand)]
     // The work has the rest of the lease to stop (stop-first).
     cancels.push(onAbort(leadership.lost, () => cancels.push(afterIdle(session.ended.aborted ? session.expiry - now() : 0, release))))
@@ -124,7 +128,7 @@ export class Errand {
       await this.#pending
       await (outcome ? this.#claim.report(outcome) : this.#claim.release())
     } finally {
-      this.#pool.lines.leave(this.wish.scope, this)
+      this.#lines.leave(this.wish.scope, this)
       this.#pool.leave()
     }
   }
@@ -174,26 +178,26 @@ export class Errand {
       const next = await this.#watch('0.001s')
       return next === 'take' && !this.settings.store ? 'campaign' : next
     }
-    const answer = await this.#ask(), { seat, nodes } = this.#claim, { left } = this.wish
-    if (!seat) return answer.next
-    const { session } = seat.shared, revision = Math.max(answer.revision ?? 0, answer.session?.revision ?? 0)
+    const answer = await this.#ask(), { slot, nodes } = this.#claim, { left } = this.wish
+    if (!slot) return answer.next
+    const { session } = slot.shared, revision = Math.max(answer.revision ?? 0, answer.session?.revision ?? 0)
     this.#obstacle = { kind: 'vacant', detail: 'its lease is not confirmed yet' }
     await idle(Infinity, session.ready, session.ended, left)
     if (left.aborted) return 'take'
     if (answer.grant) session.adopt(answer.grant, revision)
-    await idle(pollEvery, seat.won.signal, session.ended, left) // the view is on its way, unless the run was lost
-    if (!seat.leadership) await session.catchUp(revision, nodes, left)
+    await idle(pollEvery, slot.won.signal, session.ended, left) // the view is on its way, unless the run was lost
+    if (!slot.leadership) await session.catchUp(revision, nodes, left)
     if (session.failure) throw session.failure
-    if (seat.leadership?.held()) return { leadership: seat.leadership, session, permission: answer }
-    seat.shared.stop()
+    if (slot.leadership?.held()) return { leadership: slot.leadership, session, permission: answer }
+    slot.shared.stop()
     await this.#claim.release()
-    await idle(retryAfter, seat.shared.closed) // unless other calls still use it
+    await idle(retryAfter, slot.shared.closed) // unless other calls still use it
     return 'take'
   }
 
   // Resolves to false if a job should watch its key, because another call of this process keeps the turn.
   async #awaitTurn(): Promise<boolean> {
-    const { scope, waits, over } = this.wish, turn = this.#pool.lines.enter(scope, this)
+    const { scope, waits, over } = this.wish, turn = this.#lines.enter(scope, this)
     if (!this.key) await this.#waitFor(turn)
     while (!turn.aborted) {
       const ahead = this.#first
@@ -202,29 +206,29 @@ export class Errand {
       if (over.aborted || this.#first === ahead && !ahead.#hasLeft) break
     }
     // The service orders jobs by their first requests, so those that are ahead in line must ask first.
-    for (const other of this.settings.store && waits ? this.#pool.lines.before(scope, this).reverse() : []) {
+    for (const other of this.settings.store && waits ? this.#lines.before(scope, this).reverse() : []) {
       if (other.key) await idle(Infinity, other.#asked.signal, other.wish.left, turn, over)
     }
     return turn.aborted
   }
 
   async #watch(wait: string): Promise<string> {
-    if (wait === longPoll.wait) this.#pool.lines.leave(this.wish.scope, this) // the service keeps the call's place
+    if (wait === longPoll.wait) this.#lines.leave(this.wish.scope, this) // the service keeps the call's place
     return (await this.#ask(wait)).next
   }
 
   async #campaign(): Promise<Begun | string> {
-    const { key, wish: { scope, waits, over } } = this, claim = this.#claim, turn = this.#pool.lines.enter(scope, this)
+    const { key, wish: { scope, waits, over } } = this, claim = this.#claim, turn = this.#lines.enter(scope, this)
     if (key && waits && !this.#watching) void this.#watchKey(key) // a caller that does not wait must supersede nobody
     try {
       await this.#waitFor(turn)
-      const seat = await claim.join(true, over), { session } = seat.shared
-      await untilAny([over, session.ended], giveUp => claim.stand(seat, giveUp))
+      const slot = await claim.join(true, over), { session } = slot.shared
+      await untilAny([over, session.ended], giveUp => claim.stand(slot, giveUp))
         .catch((error: unknown) => { if (session.valid()) throw error })
       await idle(Infinity, session.ready, session.ended, this.wish.left)
-      await this.#waitFor(seat.won.signal, session.ended)
+      await this.#waitFor(slot.won.signal, session.ended)
       if (session.failure) throw session.failure
-      const { leadership } = seat, permission = leadership?.held() && (key ? await this.#begin(seat, leadership, key) : {})
+      const { leadership } = slot, permission = leadership?.held() && (key ? await this.#begin(slot, leadership, key) : {})
       return permission && leadership?.held() ? { leadership, session, permission } : 'campaign'
     } catch (error) {
       if (key && error === this.#busy) key.accept(await askKey(claim.nodes, key, false, over)) // the other leader may have completed it
@@ -247,18 +251,18 @@ export class Errand {
   }
 
   #asObstacle(): Obstacle | undefined {
-    const leadership = this.#claim.seat?.leadership
+    const leadership = this.#claim.slot?.leadership
     if (leadership) return { kind: 'led', detail: `it is ${ledBy(leaderOf(leadership.token))}` }
-    return this.#obstacle?.kind === 'limited' && !this.#claim.seat ? this.#obstacle : undefined
+    return this.#obstacle?.kind === 'limited' && !this.#claim.slot ? this.#obstacle : undefined
   }
 
   async #explain(giveUp: AbortSignal, linearizable: boolean): Promise<void> {
-    const first = this.#first, { seat } = first.#claim, local = first.#asObstacle()
+    const first = this.#first, { slot } = first.#claim, local = first.#asObstacle()
     if (first.#hasLeft) return // its scope is about to be free
     if (local) this.#note(local, true)
-    if (local || !seat?.stands) return
-    const { reason, stop = false } = await this.#pool.oldNodes.explain({ nodes: this.#claim.nodes, seat, linearizable, giveUp })
-    if (!giveUp.aborted && !seat.fence && seat.shared.session.valid()) this.#note(reason, stop)
+    if (local || !slot?.stands) return
+    const { reason, stop = false } = await this.#pool.oldNodes.explain({ nodes: this.#claim.nodes, slot, linearizable, giveUp })
+    if (!giveUp.aborted && !slot.fence && slot.shared.session.valid()) this.#note(reason, stop)
   }
 
   // Ends a candidate's wait as soon as the key must not run.
@@ -269,7 +273,7 @@ export class Errand {
         await idle(next - now(), signal)
         next = now() + retryAfter
         const runs = this.#runs, answer = await askKey(nodes, key, true, signal)
-        if (runs === this.#runs && !this.#claim.seat?.hasRun) key.accept(answer) // otherwise it may describe the caller's own run
+        if (runs === this.#runs && !this.#claim.slot?.hasRun) key.accept(answer) // otherwise it may describe the caller's own run
       }
     } catch (error) {
       if (!signal.aborted) this.wish.endWait(error)
@@ -277,17 +281,17 @@ export class Errand {
   }
 
   // Asks whether an elected candidate may run its key. Resolves to undefined if the leadership has ended.
-  async #begin(seat: Seat, leadership: Leadership, key: Key): Promise<Permission | undefined> {
+  async #begin(slot: Slot, leadership: Leadership, key: Key): Promise<Permission | undefined> {
     const body = { ...leadership.claim, ...key.fields, ...key.times, since: key.due.revision }, { nodes } = this.#claim
-    seat.hasRun = true
+    slot.hasRun = true
     this.#runs++
     try {
       const answer = await untilAny([this.wish.left, leadership.stopped], giveUp =>
-        seat.shared.command<Permission & { completed: boolean, verdict?: string }>(nodes, 'begin', body, giveUp, ofBegin))
+        slot.shared.command<Permission & { completed: boolean, verdict?: string }>(nodes, 'begin', body, giveUp, ofBegin))
       if (answer.completed) throw key.errorOf(answer.verdict || 'completed')
       return answer
     } catch (error) {
-      seat.hasRun = nodes.inDoubt
+      slot.hasRun = nodes.inDoubt
       if (error instanceof Unavailable || isRefused(error, 'not-leader', 'session-ended', 'not-found')) return undefined
       throw error
     }

@@ -8,6 +8,7 @@ import itertools
 import math
 import secrets
 import time
+import weakref
 
 from . import _clock, _old_nodes
 from ._call import Call
@@ -15,11 +16,13 @@ from ._campaign import LONG_POLL, SESSION_IS_OVER
 from ._claim import TAKE, Claim
 from ._errors import Busy, Refused
 from ._key import Key
+from ._line import Lines
 from ._loop import Condition, until
 from ._native import deliver
 from ._nodes import Overloaded, Unavailable, log
 from ._options import Json
-from ._shared_session import UNSTARTED, Seat
+from ._pool import Pool
+from ._shared_session import UNSTARTED, Slot
 
 _POLL_EVERY, _REPORT_EVERY, _RETRY_AFTER = 0.25, 2, 1  # seconds
 _FIRST_PAUSE = 0.01  # seconds before a call that must not wait asks why it does
@@ -29,12 +32,14 @@ _VACANT = "no leader has been elected yet"
 _LOCAL = "it is led by another call of this process"
 
 _arrivals = itertools.count()
+_lines: weakref.WeakKeyDictionary[Pool, Lines["Contender"]] = weakref.WeakKeyDictionary()
 
 
-class Errand:
+class Contender:
     def __init__(self, call: Call) -> None:
         self.call, self._pool, self._claim, self.arrival = call, call.pool, Claim(call), next(_arrivals)
         self._link, self._id = self._claim.link, secrets.token_hex(16)
+        self._lines = _lines.setdefault(call.pool, Lines())
         self._obstacle = self._told = ""
         self._report_at = math.inf
         self._watches_key = self._has_asked = False
@@ -66,19 +71,19 @@ class Errand:
         return self._is_unwanted() or (self.call.deadline < math.inf and _clock.now() >= self.call.deadline)
 
     def _has_turn(self) -> bool:
-        return self._pool.lines.first(self.call.scope) is self
+        return self._lines.first(self.call.scope) is self
 
     async def _run(self) -> None:
         call, pool = self.call, self._pool
-        pool.errands.add(self)
+        pool.contenders.add(self)
         call.obstacle = lambda: self._link.trouble or self._obstacle
         for step in self._acquire, self._hold, self._finish:
             try:
                 await step()
             except Exception as error:
                 call.stop(error)
-        pool.lines.leave(call.scope, self)
-        pool.errands.remove(self)
+        self._lines.leave(call.scope, self)
+        pool.contenders.remove(self)
         pool.used, call.is_done, call.obstacle = _clock.now(), True, call.obstacle().__str__
         call.unregister()
         self.wake()
@@ -128,7 +133,7 @@ class Errand:
         answer = await self._pool.old_nodes.take(request, send, lambda: _old_nodes.ask_key(link, call.key, wait, self._is_over))
         if not self._has_asked:
             self._has_asked = True
-            self._pool.lines.wake_after(call.scope, self)
+            self._lines.wake_after(call.scope, self)
         if answer["next"] != "run" and answer.get("fenceToken") and call.key:  # an earlier attempt began a run, which has ended
             await self._claim.report(answer["fenceToken"], UNSTARTED)
         if call.key:
@@ -143,19 +148,19 @@ class Errand:
             step = await self._watch(0.001)
             return "campaign" if step == "take" and not self._pool.is_direct else step
         answer = await self._ask(0)
-        if not (seat := self._claim.seat):
+        if not (slot := self._claim.slot):
             return str(answer["next"])
-        self._obstacle, own = "its lease is not confirmed yet", seat.session
+        self._obstacle, own = "its lease is not confirmed yet", slot.session
         await until(lambda: own.ended or (own.has_view and own.until) or self._is_unwanted())
-        if not await self._hand_over(seat, answer) and not self._is_unwanted():
-            seat.shared.stop()
+        if not await self._hand_over(slot, answer) and not self._is_unwanted():
+            slot.shared.stop()
             await self._claim.release()
-            await until(seat.shared.is_closed, _clock.now() + _RETRY_AFTER)  # unless other calls still use it
+            await until(slot.shared.is_closed, _clock.now() + _RETRY_AFTER)  # unless other calls still use it
         return "take"
 
     async def _await_turn(self) -> bool:
         """Return false if a job should watch its key, because another call of this process keeps the turn."""
-        call, lines = self.call, self._pool.lines
+        call, lines = self.call, self._lines
         lines.enter(call.scope, self)
         if not call.key:
             await self._wait_for(self._has_turn)
@@ -171,30 +176,30 @@ class Errand:
 
     def _may_ask(self) -> bool:
         """The service orders jobs by their first requests, so those that are ahead in line must ask first."""
-        ahead = self._pool.lines.before(self.call.scope, self)
+        ahead = self._lines.before(self.call.scope, self)
         return self._is_over() or all(other._has_asked or not other.call.key for other in reversed(ahead))
 
     async def _watch(self, wait: float = LONG_POLL) -> str:
         if wait == LONG_POLL:  # the service keeps the call's place
-            self._pool.lines.leave(self.call.scope, self)
+            self._lines.leave(self.call.scope, self)
         return str((await self._ask(wait))["next"])
 
     async def _campaign(self) -> str:
         call, claim = self.call, self._claim
-        self._pool.lines.enter(call.scope, self)
+        self._lines.enter(call.scope, self)
         if (key := call.key) and call.waits and not self._watches_key:  # a caller that will not wait must supersede nobody
             self._watches_key = True
             self._pool.loop.spawn(lambda: self._watch_key(key), call.monitor)
         try:
             await self._wait_for(self._has_turn)
-            await claim.stand(seat := await claim.join(call.scope, self._is_over), self._is_over)
-            await self._wait_for(lambda: seat.session.ended or (seat.fence and seat.session.until))
+            await claim.stand(slot := await claim.join(call.scope, self._is_over), self._is_over)
+            await self._wait_for(lambda: slot.session.ended or (slot.fence and slot.session.until))
         except Busy:
             if key:  # the other leader may have completed it
                 key.accept(await _old_nodes.ask_key(self._link, key, 0, self._is_over))
             raise
-        if self._may_start(seat) and (permit := await self._begin(seat, key) if key else {"fenceToken": seat.fence}):
-            await self._hand_over(seat, permit)
+        if self._may_start(slot) and (permit := await self._begin(slot, key) if key else {"fenceToken": slot.fence}):
+            await self._hand_over(slot, permit)
         return "campaign"
 
     async def _wait_for(self, reached: Condition) -> None:
@@ -218,17 +223,17 @@ class Errand:
             raise Unavailable("the call has ended")
 
     async def _explain(self, is_decided: Condition, *, linearizable: bool) -> None:
-        first = self._pool.lines.first(self.call.scope) or self
+        first = self._lines.first(self.call.scope) or self
         if first.call.has_left:  # its scope is about to be free
             return
         if first.call.tenure:
             self._note({"kind": "led", "detail": _LOCAL}, stops=True)
         elif first is not self and first._link.limit:
             self._note({"kind": "limited", "detail": first._link.limit}, stops=True)
-        elif (seat := first._claim.seat) and seat.stands and not seat.fence:
-            asker = _old_nodes.Asker(self._link, is_decided, self.call.scope, seat.shared.request["memberId"], seat.shared.id)
+        elif (slot := first._claim.slot) and slot.stands and not slot.fence:
+            asker = _old_nodes.Asker(self._link, is_decided, self.call.scope, slot.shared.request["memberId"], slot.shared.id)
             answer = await self._pool.old_nodes.explain(asker, linearizable)
-            if not (is_decided() or seat.fence or seat.session.ended):
+            if not (is_decided() or slot.fence or slot.session.ended):
                 self._note(answer.get("reason"), stops=answer.get("stop", False))
 
     async def _watch_key(self, key: Key) -> None:
@@ -243,7 +248,7 @@ class Errand:
             again, begun = _clock.now() + _POLL_EVERY, key.runs
             try:
                 answer = await _old_nodes.ask_key(link, key, LONG_POLL, has_ended)
-                if not (has_ended() or begun != key.runs or (self._claim.seat and self._claim.seat.has_run)):
+                if not (has_ended() or begun != key.runs or (self._claim.slot and self._claim.slot.has_run)):
                     key.accept(answer)  # otherwise it may describe the caller's own run
             except Unavailable as error:
                 again += LONG_POLL if isinstance(error, Overloaded) else 0
@@ -251,54 +256,54 @@ class Errand:
                 if not has_ended():
                     self.call.stop(error)
 
-    async def _begin(self, seat: Seat, key: Key) -> Json | None:
+    async def _begin(self, slot: Slot, key: Key) -> Json | None:
         """Ask whether an elected candidate may run its key."""
-        request = {**key.fields, **self.call.times, "fenceToken": seat.fence}
-        seat.has_run, key.runs = True, key.runs + 1
+        request = {**key.fields, **self.call.times, "fenceToken": slot.fence}
+        slot.has_run, key.runs = True, key.runs + 1
         try:
-            answer = await seat.shared.command(
-                self._link, "begin", request, lambda: not self._may_start(seat), _old_nodes.OF_BEGIN
+            answer = await slot.shared.command(
+                self._link, "begin", request, lambda: not self._may_start(slot), _old_nodes.OF_BEGIN
             )
         except Refused as refusal:
-            seat.has_run = self._link.in_doubt
+            slot.has_run = self._link.in_doubt
             if refusal.code not in ("not-leader", *SESSION_IS_OVER):
                 raise
             return None
         if answer["completed"]:
-            seat.has_run = False
+            slot.has_run = False
             raise key.error_of(answer.get("verdict") or "completed")
-        return {**answer, "fenceToken": seat.fence}
+        return {**answer, "fenceToken": slot.fence}
 
-    def _may_start(self, seat: Seat) -> bool:
-        return not self._is_unwanted() and self.call.state.startable(seat.scope, _clock.now()) == seat.fence
+    def _may_start(self, slot: Slot) -> bool:
+        return not self._is_unwanted() and self.call.state.startable(slot.scope, _clock.now()) == slot.fence
 
-    async def _hand_over(self, seat: Seat, permit: Json) -> bool:
+    async def _hand_over(self, slot: Slot, permit: Json) -> bool:
         """Offer the leadership to the caller, and report whether it has taken it."""
         call = self.call
         call.permit = permit
         self.wake()
-        await until(lambda: call.tenure or not self._may_start(seat))
+        await until(lambda: call.tenure or not self._may_start(slot))
         if not call.tenure:
             call.permit = None
         return call.tenure is not None
 
     async def _hold(self) -> None:
         """Wait for the work. If it outlasts its leadership, let the next call have the scope."""
-        call, state, seat = self.call, self.call.state, self._claim.seat
-        if not (seat and (tenure := call.tenure)):
+        call, state, slot = self.call, self.call.state, self._claim.slot
+        if not (slot and (tenure := call.tenure)):
             return
 
         def must_release() -> bool:
             return call.has_left or (bool(tenure.reason) and state.is_forfeit(tenure, _clock.now()))
 
-        if not (call.key or seat.stands or await until(lambda: call.has_left or tenure.reason, tenure.began + _STAND_AFTER)):
+        if not (call.key or slot.stands or await until(lambda: call.has_left or tenure.reason, tenure.began + _STAND_AFTER)):
             with contextlib.suppress(Unavailable, Refused):
-                await self._claim.stand(seat, must_release)
+                await self._claim.stand(slot, must_release)
         await until(must_release)
         if not call.has_left:
-            seat.has_run = False  # the caller may be just about to begin its work
+            slot.has_run = False  # the caller may be just about to begin its work
             await self._claim.release()
-            self._pool.lines.leave(call.scope, self)
+            self._lines.leave(call.scope, self)
 
     async def _finish(self) -> None:
         call = self.call
