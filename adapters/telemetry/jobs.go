@@ -17,11 +17,13 @@ func (r *reading) jobs(all *registry.JobListing, limit int) {
 	result := r.family("job_last_run_result", "1 for the result of the job's latest run: running, succeeded, failed or interrupted.", "scope", "result")
 	shown := all.Steadiest(limit)
 	for _, job := range shown {
-		lastRun(time.Duration(job.LastRun.GetStartedNs()), job.Scope)
+		run := job.MonitoredRun
+		lastRun(time.Duration(run.GetStartedNs()), job.Scope)
 		lastSuccess(time.Duration(job.LastSuccess.GetStartedNs()+job.LastSuccess.GetDurationNs()), job.Scope)
-		result(1, job.Scope, job.LastResult())
-		if job.LastResult() != core.RunRunning {
-			duration(time.Duration(job.LastRun.GetDurationNs()), job.Scope)
+		if name := registry.ResultName(run.GetResult()); !run.GetUnstarted() {
+			if result(1, job.Scope, name); name != core.RunRunning {
+				duration(time.Duration(run.GetDurationNs()), job.Scope)
+			}
 		}
 		if job.Period > 0 {
 			period(job.Period, job.Scope)

@@ -41,6 +41,25 @@ func TestJobMetrics(t *testing.T) {
 		`mesh_leadership_scopes{state="idle"} 2`, `mesh_leadership_scopes{state="unled"} 0`)
 }
 
+func TestUnstartedRunsChangeNoAlert(t *testing.T) {
+	w := newWorld(t)
+	m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, LeaderSeries: 1})
+	w.say("activate version=9", "open a", "stand 1 scope=job declare=1")
+	for i, run := range []struct {
+		failure string
+		since   int
+		failed  bool
+	}{{"unstarted", 1, false}, {"unstarted", 1, false}, {"full", 3, true}, {"unstarted", 3, true}, {"", 5, false}, {"unstarted", 5, false}} {
+		w.wall = int64(i+1) * int64(time.Second)
+		w.say(fmt.Sprintf("begin 1 job %d k%[1]d", i+1), fmt.Sprintf("finish 1 job %d error=%s", i+1, run.failure))
+		text := scrape(t, m)
+		wantLines(t, text, fmt.Sprint(`mesh_leadership_job_last_run_timestamp_seconds{scope="job"} `, run.since))
+		if strings.Contains(text, `job_last_run_result{result="failed"`) != run.failed {
+			t.Errorf("after run %d, want failed to be %t", i+1, run.failed)
+		}
+	}
+}
+
 func TestAShortIdleTimeDoesNotCountTowardsTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

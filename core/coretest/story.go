@@ -234,7 +234,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_EditJob{EditJob: &logpb.EditJob{Scope: l.At(0), Key: l.Key["key"], Period: l.period()}}}
 	},
 	"finish": func(l Line) *logpb.Command {
-		outcome := &logpb.RunOutcome{Scope: l.At(1), Fence: l.NumAt(2), Succeeded: l.Key["error"] == "", Error: l.Key["error"]}
+		outcome := &logpb.RunOutcome{Scope: l.At(1), Fence: l.NumAt(2), Succeeded: l.Key["error"] == "", Error: l.Key["error"], Unstarted: l.Key["error"] == "unstarted"}
 		return &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: l.NumAt(0), GivenUp: l.leaderships(1), Finished: []*logpb.RunOutcome{outcome}}}}
 	},
 	"insist": func(l Line) *logpb.Command {

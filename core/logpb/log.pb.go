@@ -4897,7 +4897,11 @@ type Job struct {
 	// See BeginRun. This field and the next one are since version 6.
 	OverdueAfterNs int64 `protobuf:"varint,9,opt,name=overdue_after_ns,json=overdueAfterNs,proto3" json:"overdue_after_ns,omitempty"`
 	// The revision at which its superseded periods were last dropped to make room; 0: never.
-	ThinnedAt     uint64 `protobuf:"varint,10,opt,name=thinned_at,json=thinnedAt,proto3" json:"thinned_at,omitempty"`
+	ThinnedAt uint64 `protobuf:"varint,10,opt,name=thinned_at,json=thinnedAt,proto3" json:"thinned_at,omitempty"`
+	// What last_run has replaced, in case its work is never started: the run that monitoring showed, unless that is
+	// earlier_success, and the state of its key. Since version 9.
+	EarlierRun    *Run    `protobuf:"bytes,11,opt,name=earlier_run,json=earlierRun,proto3" json:"earlier_run,omitempty"`
+	EarlierKey    *JobKey `protobuf:"bytes,12,opt,name=earlier_key,json=earlierKey,proto3" json:"earlier_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5002,6 +5006,20 @@ func (x *Job) GetThinnedAt() uint64 {
 	return 0
 }
 
+func (x *Job) GetEarlierRun() *Run {
+	if x != nil {
+		return x.EarlierRun
+	}
+	return nil
+}
+
+func (x *Job) GetEarlierKey() *JobKey {
+	if x != nil {
+		return x.EarlierKey
+	}
+	return nil
+}
+
 // JobKey is the state of one piece of work. Since version 5.
 type JobKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5019,6 +5037,9 @@ type JobKey struct {
 	PeriodNs int64 `protobuf:"varint,7,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
 	// See BeginRun. Since version 6.
 	OverdueAfterNs int64 `protobuf:"varint,8,opt,name=overdue_after_ns,json=overdueAfterNs,proto3" json:"overdue_after_ns,omitempty"`
+	// It had the first run of its schedule, whose work was never started. Without it a job that never runs would not
+	// become overdue. Since version 9.
+	FirstUnstarted bool `protobuf:"varint,9,opt,name=first_unstarted,json=firstUnstarted,proto3" json:"first_unstarted,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -5109,6 +5130,13 @@ func (x *JobKey) GetOverdueAfterNs() int64 {
 	return 0
 }
 
+func (x *JobKey) GetFirstUnstarted() bool {
+	if x != nil {
+		return x.FirstUnstarted
+	}
+	return false
+}
+
 // Run is one attempt to do the work that a key names. Its times are informational.
 type Run struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -5126,7 +5154,9 @@ type Run struct {
 	// The name of the session's process. This field and the next one are since version 6.
 	Process string `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
 	// Counts the runs of the key, including this one.
-	Attempt       uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Attempt uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// It has failed only in that its work was never started. Since version 9.
+	Unstarted     bool `protobuf:"varint,12,opt,name=unstarted,proto3" json:"unstarted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5236,6 +5266,13 @@ func (x *Run) GetAttempt() uint32 {
 		return x.Attempt
 	}
 	return 0
+}
+
+func (x *Run) GetUnstarted() bool {
+	if x != nil {
+		return x.Unstarted
+	}
+	return false
 }
 
 // Session is a member's one lease with the registry.
@@ -8160,7 +8197,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\x1ai\n" +
 	"\x11ScopeCordonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12>\n" +
-	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.ScopeCordonR\x05value:\x028\x01\"\x98\x03\n" +
+	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.ScopeCordonR\x05value:\x028\x01\"\xa1\x04\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tperiod_ns\x18\x02 \x01(\x03R\bperiodNs\x12;\n" +
@@ -8173,7 +8210,11 @@ const file_log_proto_rawDesc = "" +
 	"\x10overdue_after_ns\x18\t \x01(\x03R\x0eoverdueAfterNs\x12\x1d\n" +
 	"\n" +
 	"thinned_at\x18\n" +
-	" \x01(\x04R\tthinnedAt\"\xae\x02\n" +
+	" \x01(\x04R\tthinnedAt\x12A\n" +
+	"\vearlier_run\x18\v \x01(\v2 .omnirelay.leadership.log.v1.RunR\n" +
+	"earlierRun\x12D\n" +
+	"\vearlier_key\x18\f \x01(\v2#.omnirelay.leadership.log.v1.JobKeyR\n" +
+	"earlierKey\"\xd7\x02\n" +
 	"\x06JobKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
 	"\x06period\x18\x02 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12?\n" +
@@ -8182,7 +8223,8 @@ const file_log_proto_rawDesc = "" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x15\n" +
 	"\x06wall_s\x18\x06 \x01(\x03R\x05wallS\x12\x1b\n" +
 	"\tperiod_ns\x18\a \x01(\x03R\bperiodNs\x12(\n" +
-	"\x10overdue_after_ns\x18\b \x01(\x03R\x0eoverdueAfterNs\"\xe7\x03\n" +
+	"\x10overdue_after_ns\x18\b \x01(\x03R\x0eoverdueAfterNs\x12'\n" +
+	"\x0ffirst_unstarted\x18\t \x01(\bR\x0efirstUnstarted\"\x85\x04\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x14\n" +
@@ -8198,7 +8240,8 @@ const file_log_proto_rawDesc = "" +
 	"max_run_ns\x18\t \x01(\x03R\bmaxRunNs\x12\x18\n" +
 	"\aprocess\x18\n" +
 	" \x01(\tR\aprocess\x12\x18\n" +
-	"\aattempt\x18\v \x01(\rR\aattempt\"u\n" +
+	"\aattempt\x18\v \x01(\rR\aattempt\x12\x1c\n" +
+	"\tunstarted\x18\f \x01(\bR\tunstarted\"u\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
@@ -8656,41 +8699,43 @@ var file_log_proto_depIdxs = []int32{
 	57,  // 79: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
 	57,  // 80: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
 	56,  // 81: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
-	20,  // 82: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
-	4,   // 83: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	4,   // 84: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	20,  // 85: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
-	94,  // 86: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16,  // 87: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	33,  // 88: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	66,  // 89: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,   // 90: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	65,  // 91: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	61,  // 92: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
-	63,  // 93: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	28,  // 94: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	5,   // 95: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	95,  // 96: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	95,  // 97: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	96,  // 98: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	97,  // 99: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	95,  // 100: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	52,  // 101: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	69,  // 102: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	71,  // 103: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	98,  // 104: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	76,  // 105: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	78,  // 106: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	76,  // 107: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	42,  // 108: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	45,  // 109: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	38,  // 110: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
-	80,  // 111: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	57,  // 82: omnirelay.leadership.log.v1.Job.earlier_run:type_name -> omnirelay.leadership.log.v1.Run
+	56,  // 83: omnirelay.leadership.log.v1.Job.earlier_key:type_name -> omnirelay.leadership.log.v1.JobKey
+	20,  // 84: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,   // 85: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,   // 86: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20,  // 87: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	94,  // 88: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16,  // 89: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	33,  // 90: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	66,  // 91: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,   // 92: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	65,  // 93: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	61,  // 94: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
+	63,  // 95: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	28,  // 96: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	5,   // 97: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	95,  // 98: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	95,  // 99: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	96,  // 100: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	97,  // 101: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	95,  // 102: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	52,  // 103: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	69,  // 104: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	71,  // 105: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	98,  // 106: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	76,  // 107: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	78,  // 108: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	76,  // 109: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	42,  // 110: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	45,  // 111: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	38,  // 112: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
+	80,  // 113: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
+	114, // [114:114] is the sub-list for method output_type
+	114, // [114:114] is the sub-list for method input_type
+	114, // [114:114] is the sub-list for extension type_name
+	114, // [114:114] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }

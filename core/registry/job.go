@@ -53,6 +53,9 @@ func (g *Registry) beginRun(c *logpb.BeginRun, result *core.Result) *core.Error 
 	if g.follows(tracedRuns) {
 		run.Process, run.Attempt = s.Process, result.Attempts
 	}
+	if g.follows(quietUnstartedRuns) {
+		keepReplaced(job, run)
+	}
 	job.PeriodNs, job.OverdueAfterNs, job.EarlierSuccess, job.LastRun = c.PeriodNs, c.OverdueAfterNs, lastSuccess(job), run
 	g.putKey(job, keyOfLastRun(job, result.Attempts))
 	return nil
@@ -122,7 +125,7 @@ func (g *Registry) finishRun(s *session, o *logpb.RunOutcome) bool {
 	}
 	g.endRun(job, result, o.Error)
 	if o.Unstarted {
-		g.returnAttempt(o.Scope)
+		g.returnAttempt(job)
 	}
 	g.recordLateResult(s, o.Scope)
 	return true
@@ -141,6 +144,9 @@ func (g *Registry) endRun(job *logpb.Job, result logpb.Run_Result, failure strin
 	job.LastRun = run
 	if result == logpb.Run_RESULT_SUCCEEDED {
 		job.EarlierSuccess = nil
+	}
+	if result != logpb.Run_RESULT_INTERRUPTED {
+		job.EarlierRun, job.EarlierKey = nil, nil
 	}
 	if !g.follows(jobKeys) {
 		g.endRunV4(job)

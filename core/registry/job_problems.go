@@ -28,7 +28,7 @@ type JobProblem struct {
 	// SinceWall is when the run ended, or when the hung run began, in Unix nanoseconds. Without a key, it is the earliest
 	// known time of a run.
 	SinceWall int64
-	// Error describes a failure, if it is that of the job's last run.
+	// Error describes a failure, if it is that of the job's last started run.
 	Error string
 }
 
@@ -94,8 +94,8 @@ func (h JobHistory) failed(schedule string, wallNs int64) *JobProblem {
 	if schedule == "" && wallNs-p.SinceWall > int64(failureShown) {
 		return nil
 	}
-	if ofLastRun(h.job, k) {
-		p.Error = h.job.LastRun.Error
+	if run := monitoredRun(h.job); run != nil && isKey(k, run.Key, run.Period) {
+		p.Error = run.Error
 	}
 	return p
 }
@@ -125,7 +125,7 @@ func (h JobHistory) overdue(schedule string, wallNs int64) *JobProblem {
 // the time of its latest change.
 func (h JobHistory) earliestRun(schedule string, wallNs int64) int64 {
 	for _, k := range h.job.GetKeys() {
-		if k.Period.GetSchedule() == schedule && hasResult(k) {
+		if k.Period.GetSchedule() == schedule && hasBegun(k) {
 			wallNs = min(wallNs, (k.WallS+1)*int64(time.Second))
 		}
 	}

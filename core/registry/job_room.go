@@ -53,7 +53,7 @@ func (g *Registry) dropPastPeriods(job *logpb.Job, schedule string, n int) {
 		if k.Period.GetSchedule() == schedule {
 			needed := !before(k.Period, current) || ofLastRun(job, k) || succeeded(k) && !hasSuccess
 			hasSuccess = hasSuccess || succeeded(k)
-			if !needed && (n <= 0 || k.Result == logpb.Run_RESULT_UNSPECIFIED) {
+			if !needed && (n <= 0 || !hasBegun(k)) {
 				continue
 			}
 			if before(k.Period, current) {

@@ -21,6 +21,8 @@ type JobStatus struct {
 	Forgotten uint64
 	// OverdueAfter is how long the job may go without a success, if its latest run said so.
 	OverdueAfter time.Duration
+	// MonitoredRun is the latest run that was not reported as unstarted, or the first run if all were.
+	MonitoredRun *logpb.Run
 }
 
 // LastResult returns the result of the latest run, such as [core.RunSucceeded].
@@ -49,7 +51,7 @@ func jobStatus(job *logpb.Job) JobStatus {
 		}
 	}
 	return JobStatus{
-		Scope: job.Scope, Period: time.Duration(job.PeriodNs), LastRun: job.LastRun, LastSuccess: lastSuccess(job),
+		Scope: job.Scope, Period: time.Duration(job.PeriodNs), LastRun: job.LastRun, LastSuccess: lastSuccess(job), MonitoredRun: monitoredRun(job),
 		Completed: completed, Recurring: recurring(job), Forgotten: job.Forgotten, OverdueAfter: time.Duration(job.OverdueAfterNs),
 	}
 }

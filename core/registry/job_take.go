@@ -66,14 +66,6 @@ func validateOnce(s *logpb.Stand) error {
 	return validateBeginRun(s.Run)
 }
 
-// returnAttempt stops counting a job's last run, which has just failed without having started.
-func (g *Registry) returnAttempt(scope string) {
-	job := g.jobs.get(scope)
-	if key := (JobHistory{job: job}).find(job.LastRun.Key, job.LastRun.Period); key.GetAttempts() > 0 && !succeeded(key) {
-		g.putKey(shallowClone(job), keyOfLastRun(job, key.Attempts-1))
-	}
-}
-
 // countingAttempts returns a resignation as protocols before 8 understand it.
 func countingAttempts(c *logpb.Command) *logpb.Command {
 	r := shallowClone(c.GetResign())

@@ -153,5 +153,8 @@ const (
 	placementPolicy rule = version9
 )
 
+// quietUnstartedRuns keeps a run whose work was never started from raising or clearing a problem of its job.
+const quietUnstartedRuns rule = version9
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

@@ -125,7 +125,11 @@ func failed(j *logpb.Job, keys []*logpb.JobKey, wall int64) (p registry.JobProbl
 			p = registry.JobProblem{}
 		default:
 			p = registry.JobProblem{Kind: resultNames[k.Result], Key: k.Key, SinceWall: at}
-			if run := j.LastRun; run.GetKey() == k.Key && run.GetPeriod().GetSchedule() == k.Period.GetSchedule() {
+			run := j.LastRun
+			if run.GetUnstarted() {
+				run = cmp.Or(j.EarlierRun, j.EarlierSuccess, run)
+			}
+			if run.GetKey() == k.Key && run.GetPeriod().GetSchedule() == k.Period.GetSchedule() {
 				p.Error = run.Error
 			}
 		}
@@ -139,7 +143,7 @@ func overdue(j *logpb.Job, schedule string, keys []*logpb.JobKey, wall int64) (p
 		if k.PeriodNs+k.OverdueAfterNs > 0 {
 			period, allowed = k.PeriodNs, k.OverdueAfterNs
 		}
-		if at := (k.WallS + 1) * int64(time.Second); k.Result != logpb.Run_RESULT_UNSPECIFIED && p.Key == "" && (p.Kind == "" || at < p.SinceWall) {
+		if at := (k.WallS + 1) * int64(time.Second); (k.Result != logpb.Run_RESULT_UNSPECIFIED || k.FirstUnstarted) && p.Key == "" && (p.Kind == "" || at < p.SinceWall) {
 			p = registry.JobProblem{Kind: core.JobOverdue, SinceWall: at}
 		}
 		if k.Result == succeeded {
