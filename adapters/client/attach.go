@@ -290,6 +290,7 @@ func (c *Client) read(ctx context.Context, stream controlpb.LeadershipMemberServ
 			return because(ctx, err)
 		}
 		l.conn.delivered()
+		c.noteAnswer()
 		if f := p.GetFarewell(); f != nil {
 			return c.farewell(l, f)
 		}

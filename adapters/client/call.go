@@ -97,6 +97,7 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	case !unanswered(err) && (after == 0 || status.Code(err) != codes.ResourceExhausted):
 		c.reached(conn)
 		conn.delivered()
+		c.noteAnswer()
 		c.calls.prefer(address)
 		c.nodes.accepted.CompareAndSwap(false, err == nil) // the caller of a job may wait without a stream
 		return false, err

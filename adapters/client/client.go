@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -53,7 +54,8 @@ type Client struct {
 	endpoints *endpoints // to attach to
 	calls     *endpoints // of Invoke
 	conns     *connections
-	bulkConns *connections // for lists and events; the same as conns if no renewal can wait behind them
+	bulkConns *connections      // for lists and events; the same as conns if no renewal can wait behind them
+	contact   *overtime.Contact // with the nodes
 	witness   witnessLink
 	freeName  func() // lets a later client take the default process name
 
@@ -119,10 +121,12 @@ func New(o Options) (*Client, error) { return newWithDialer(o, newDialer) }
 
 // NewWithDial is like [New], but requires o.Dial. A program that does not call New links no HTTP/3 client.
 func NewWithDial(o Options) (*Client, error) {
-	return newWithDialer(o, func(*Options, func() bool) (Dialer, error) { return nil, errors.New("NewWithDial needs Options.Dial") })
+	return newWithDialer(o, func(*Options, func() bool, *overtime.Contact) (Dialer, error) {
+		return nil, errors.New("NewWithDial needs Options.Dial")
+	})
 }
 
-func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() bool) (Dialer, error)) (*Client, error) {
+func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() bool, contact *overtime.Contact) (Dialer, error)) (*Client, error) {
 	if err := o.locate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
@@ -138,12 +142,12 @@ func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() b
 		opened: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
 		jobs: jobs{calls: map[string]*jobCall{}, lines: map[string][]*jobCall{}, strays: map[string]bool{}, opening: rand.Text()},
 	}
-	c.transmit = c.send
+	c.transmit, c.contact = c.send, overtime.NewContact()
 	var memberErr, dialErr error
 	c.member, memberErr = lease.NewMember(o.memberConfig(), c.clock.Now())
 	dial := o.Dial
 	if dial == nil {
-		dial, dialErr = defaultDialer(&o, c.holdsLease)
+		dial, dialErr = defaultDialer(&o, c.holdsLease, c.contact)
 	}
 	if err := errors.Join(o.validate(), memberErr, dialErr); err != nil {
 		freeName()

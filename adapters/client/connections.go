@@ -161,6 +161,9 @@ func (c *Client) failed(conn *connection, err error) {
 	if answered {
 		c.reached(conn)
 	}
+	if answered || err != nil && failsInTLS(err) {
+		c.contact.SetFailing(true)
+	}
 	if isTimeout(err) && c.stillDelivers(conn) {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 )
 
 // Conn is a connection to one node. Close ends it and all its calls.
@@ -22,7 +23,7 @@ type Conn interface {
 type Dialer func(endpoint string) (Conn, error)
 
 // newDialer connects over HTTP/3 where that works, else HTTP/2.
-func newDialer(o *Options, holdsLease func() bool) (Dialer, error) {
+func newDialer(o *Options, holdsLease func() bool, contact *overtime.Contact) (Dialer, error) {
 	proof, certificates, err := proofOf(o)
 	if err != nil {
 		return nil, fmt.Errorf("tls: %w", err)
@@ -34,7 +35,7 @@ func newDialer(o *Options, holdsLease func() bool) (Dialer, error) {
 	dial := func(endpoint string) (Conn, error) {
 		channel := transport.ChannelOptions{
 			Address: endpoint, TLS: proof, Prefer: o.Prefer, DeadAfter: o.deadAfter(), MessageBytes: maxMessageBytes,
-			HoldsLease: holdsLease, Logger: o.Logger,
+			HoldsLease: holdsLease, Contact: contact, Logger: o.Logger,
 		}
 		if token != nil {
 			channel.PerRPC = token

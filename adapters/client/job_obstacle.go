@@ -24,6 +24,9 @@ func (j *jobCall) note(answer *controlpb.TakeRunResponse) {
 		j.forgotten.Store(answer.GetForgottenKeys())
 	}
 	o := answer.GetObstacle()
+	if j.timedOut.Load() && runqueue.Step(answer.GetNext()) == runqueue.Take { // the obstacle has gone too late
+		return
+	}
 	w := Waiting{Scope: j.Scope.ID, Obstacle: cmp.Or(obstacleKinds[o.GetKind()], Vacant), Detail: cmp.Or(o.GetDetail(), noLeaderYet)}
 	if w.Obstacle == Led {
 		w.Leader, w.Since = o.GetMemberId(), o.GetSince().AsTime()

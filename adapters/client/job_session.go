@@ -26,7 +26,7 @@ type jobs struct {
 	strays   map[string]bool       // see noteStray
 	sessions []*jobSession         // only in direct mode
 	opening  string                // the request id that concurrent takes share, so that they open one session
-	takes    int                   // calls in the state jobTaking
+	takes    int                   // in progress
 	busy     sync.WaitGroup        // counts the sessions and the takes
 	unclosed error
 }

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/runqueue"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -16,13 +19,18 @@ import (
 // holder campaigns, and a node tells a member of a lost grant by refusing its candidacy.
 const standAfter = 500 * time.Millisecond
 
+var errTimedOut = errors.New("the wait has ended")
+
 // take tries to begin the run. If it returns one, f has been started under ctx. Otherwise the answer says what to do.
 func (j *jobCall) take(ctx, waiting context.Context) (r *run, answer *controlpb.TakeRunResponse, err error) {
 	if waiting.Err() != nil {
 		return nil, nil, context.Cause(waiting)
 	}
 	request, err := j.beginTake()
-	if request == nil {
+	if errors.Is(err, errTimedOut) {
+		<-waiting.Done()
+		return nil, nil, context.Cause(waiting)
+	} else if request == nil {
 		return nil, mustCampaign(), err
 	}
 	defer func() { j.endTake(request, answer) }()
@@ -31,7 +39,12 @@ func (j *jobCall) take(ctx, waiting context.Context) (r *run, answer *controlpb.
 		var cancel context.CancelFunc
 		lingering, cancel = context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
-		defer context.AfterFunc(waiting, func() { time.AfterFunc(answerWithin, cancel) })()
+		defer context.AfterFunc(waiting, func() {
+			defer cancel()
+			limit := time.Now().Add(overtime.Limit)
+			backoff.Sleep(lingering, answerWithin)
+			j.client.Contact().Await(lingering, limit)
+		})()
 	}
 	// Without a lease in time, the same request shows whether the run has ended meanwhile.
 	for h := &j.client.holder; ; j.client.refreshSessions(request) {
@@ -56,6 +69,9 @@ func (j *jobCall) beginTake() (*controlpb.TakeRunRequest, error) {
 	defer c.mu.Unlock()
 	if c.closing {
 		return nil, ErrClosed
+	}
+	if j.state == jobWatching && j.timedOut.Load() {
+		return nil, errTimedOut
 	}
 	c.withdrawEnded()
 	campaigns, now := c.runFor(sel) != nil || c.manual.index(sel) >= 0, c.clock.Now()
@@ -84,7 +100,7 @@ func (j *jobCall) endTake(request *controlpb.TakeRunRequest, answer *controlpb.T
 	defer c.mu.Unlock()
 	defer c.jobs.busy.Done()
 	close(j.settled)
-	if c.jobs.takes--; j.state == jobTaking {
+	if c.jobs.takes--; j.state == jobTaking && next == runqueue.Watch {
 		j.state = jobWatching
 	}
 	if (answer == nil || next == runqueue.Take) && request.GetOpen().GetRequestId() == c.jobs.opening {

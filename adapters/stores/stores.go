@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
@@ -61,6 +62,8 @@ func Deniedf(format string, args ...any) error { return denied{fmt.Errorf(format
 type Log struct {
 	cells              Cells
 	client             store.Client
+	contact            *overtime.Contact
+	minTimeout         time.Duration
 	changing, fetching *semaphore.Weighted
 }
 
@@ -80,6 +83,7 @@ func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.C
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	l := New(c, cluster)
+	l.contact = overtime.From(ctx)
 	for _, check := range append(checks, func(ctx context.Context) error { return l.client.Check(&server{ctx, l}) }) {
 		err := check(ctx)
 		if errors.As(err, new(denied)) {
@@ -99,12 +103,15 @@ func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.C
 // trail with [store.TrimTrail] calls, as a node does. Call it before the first call of [Log.Do].
 func (l *Log) KeepWholeTrail() { l.client.KeepWholeTrail = true }
 
+// AllowAtLeast lengthens the timeouts of calls to d. Call it before the first call of [Log.Do].
+func (l *Log) AllowAtLeast(d time.Duration) { l.minTimeout = d }
+
 // Close ends all calls.
 func (l *Log) Close() error { return l.cells.Close() }
 
-// Do makes one call. It never returns nil, and returns by c.Timeout or the end of ctx.
+// Do makes one call. It never returns nil, and returns by c.Timeout or the end of ctx; see also [Log.AllowAtLeast].
 func (l *Log) Do(ctx context.Context, c *store.Call) *store.Reply {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, defaultTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(cmp.Or(c.Timeout, defaultTimeout), l.minTimeout))
 	defer cancel()
 	if c.Fetch != nil {
 		if err := l.fetching.Acquire(ctx, 1); err != nil {
@@ -121,9 +128,23 @@ type server struct {
 	log *Log
 }
 
-func (s *server) Look(r store.Range) (store.Sight, error) { return s.log.cells.Look(s.ctx, r) }
+func (s *server) Look(r store.Range) (store.Sight, error) {
+	sight, err := s.log.cells.Look(s.ctx, r)
+	return sight, s.note(err)
+}
 
-func (s *server) Change(c *store.Change) (uint64, error) { return s.log.cells.Change(s.ctx, c) }
+func (s *server) Change(c *store.Change) (uint64, error) {
+	version, err := s.log.cells.Change(s.ctx, c)
+	return version, s.note(err)
+}
+
+// note reports an answer, for the drivers whose connections do not.
+func (s *server) note(err error) error {
+	if err == nil {
+		s.log.contact.Heard()
+	}
+	return err
+}
 
 func (s *server) InTurn(change func() error) error {
 	call := s.ctx

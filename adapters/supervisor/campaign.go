@@ -65,7 +65,12 @@ func (c *campaign) hold(ctx context.Context, t client.Token) (err error) {
 // abandon ends a campaign in which the command was not started.
 func (c *campaign) abandon(why error) {
 	c.withdraw(why)
-	<-c.done
+	if errors.As(why, new(*Interrupted)) {
+		jobcall.Hurry(c.ctx)
+	}
+	if !errors.Is(why, ErrNotElected) || !jobcall.IsBeforeExit(c.ctx) { // otherwise Close waits, for the rest of the overtime
+		<-c.done
+	}
 }
 
 // finish releases the scope, and returns the error of the client's call. A signal shortens the wait for the record.

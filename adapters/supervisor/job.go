@@ -85,7 +85,8 @@ type Job struct {
 	// operator's deadline expires first, they are killed then. It is also the time between SIGTERM and SIGKILL for
 	// descendants that outlive the command.
 	StopWithin time.Duration
-	// WaitFor limits the wait to be elected. Zero means no limit.
+	// WaitFor limits the wait to be elected. Zero means no limit. A first try, or a request that may have won the scope, gets up
+	// to 5 s more while the registry keeps answering. If it wins, the command runs.
 	WaitFor time.Duration
 	// Command is the program to run.
 	Command Command
@@ -210,16 +211,10 @@ type election struct {
 
 // await returns the election, or why there will be none. A signal that it has not taken is for the command.
 func (j *Job) await(ctx context.Context, elected <-chan election) (election, error) {
-	var late <-chan time.Time
-	if j.WaitFor > 0 {
-		late = time.After(j.WaitFor)
-	}
 	for {
 		select {
 		case e := <-elected:
 			return e, nil
-		case <-late:
-			return election{}, ErrNotElected
 		case s := <-j.Signals:
 			if ends(s) {
 				return election{}, &Interrupted{s}

@@ -118,14 +118,14 @@ func TestASignalAtTheMomentOfTheElection(t *testing.T) {
 		signals, elected := make(chan os.Signal, 1), make(chan election, 1)
 		signals <- syscall.SIGTERM
 		elected <- election{}
-		_, err := (&Job{Signals: signals, WaitFor: time.Nanosecond}).await(t.Context(), elected)
+		_, err := (&Job{Signals: signals}).await(t.Context(), elected)
 		var interrupted *Interrupted
 		switch {
 		case err != nil && len(elected) == 0:
 			t.Fatal("the leadership was given up that the election had begun")
 		case err == nil && len(signals) == 0:
 			t.Fatal("the signal is lost")
-		case err != nil && !errors.Is(err, ErrNotElected) && !errors.As(err, &interrupted):
+		case err != nil && !errors.As(err, &interrupted):
 			t.Fatal(err)
 		case err == nil:
 			kept++

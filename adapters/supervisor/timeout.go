@@ -1,44 +1,73 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 )
 
+// A timeout ends only the wait. A try that is under way gets overtime, and if it wins, the command starts.
+//
 // A job that times out says why. A registry that hangs must not delay that, and a slow one must not look unreachable. So the job
-// asks shortly before its timeout, and only briefly after it.
+// asks shortly before its timeout, and again after it.
 
 const (
 	askBefore = time.Second
 	askAfter  = 150 * time.Millisecond
+	checkTry  = 5 * time.Millisecond
 )
 
-// awaitElection is like await, and explains a timeout. It goes on waiting if this process has been elected after all, because
-// its run has begun.
+// explanation is an answer of [client.Client.Explain].
+type explanation struct {
+	why  client.Waiting
+	took time.Duration
+}
+
+// awaitElection is like await, and ends with a *[NotElected] after a timeout.
 func (j *Job) awaitElection(c *campaign) (election, error) {
-	waiting, stop := context.WithCancel(c.ctx)
-	defer stop()
-	early := make(chan client.Waiting, 1)
+	waiting, stop := context.WithCancelCause(c.ctx)
+	defer stop(nil)
 	if j.WaitFor > 0 {
-		defer time.AfterFunc(max(j.WaitFor-askBefore, j.WaitFor/2), func() { early <- j.Client.Explain(waiting, j.Scope.ID) }).Stop()
+		early, left := make(chan explanation, 1), j.WaitFor-jobcall.Spent(c.ctx)
+		deadline := time.Now().Add(left)
+		defer time.AfterFunc(max(left-askBefore, left/2, checkTry), func() {
+			asked := time.Now()
+			early <- explanation{j.Client.Explain(waiting, j.Scope.ID), time.Since(asked)}
+		}).Stop()
+		defer time.AfterFunc(max(left, checkTry), func() { stop(&NotElected{Why: j.finishTry(waiting, deadline, early)}) }).Stop()
 	}
-	e, err := j.await(c.ctx, c.elected)
-	briefly := &Job{Signals: j.Signals, WaitFor: j.tick()}
-	for errors.Is(err, ErrNotElected) {
-		asking, cancel := backoff.WithWakingTimeout(c.ctx, max(askAfter, askBefore-j.WaitFor))
-		why := j.Client.Explain(asking, j.Scope.ID)
-		if asking.Err() != nil && len(early) > 0 {
-			why = <-early
-		}
-		cancel()
-		if _, leads := j.Client.Holds(j.Scope.ID); !leads && c.ctx.Err() == nil {
-			return election{}, &NotElected{Why: why}
-		}
-		e, err = briefly.await(c.ctx, c.elected)
+	return j.await(waiting, c.elected)
+}
+
+// finishTry returns what is in the way, once no request can win the scope any more, or the overtime has ended.
+func (j *Job) finishTry(ctx context.Context, deadline time.Time, early <-chan explanation) client.Waiting {
+	var known explanation
+	if len(early) > 0 {
+		known = <-early
 	}
-	return e, err
+	patience := max(askAfter, min(known.took*3/2, overtime.Silence), time.Until(deadline)+askBefore-j.WaitFor)
+	least, cancel := backoff.WithWakingTimeout(ctx, patience)
+	defer cancel()
+	extra, cancel := j.Client.Contact().Extend(ctx, least, deadline.Add(overtime.Limit))
+	defer cancel()
+	mayWin := func() bool { return j.Client.EndWait(j.Scope.ID) && extra.Err() == nil }
+	for {
+		for mayWin() {
+			backoff.Sleep(extra, checkTry)
+		}
+		why := j.Client.Explain(extra, j.Scope.ID)
+		if len(early) > 0 {
+			known = <-early
+		}
+		if extra.Err() != nil {
+			return cmp.Or(known.why, why)
+		} else if !mayWin() {
+			return why
+		}
+	}
 }

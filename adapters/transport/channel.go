@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
@@ -56,6 +57,8 @@ type ChannelOptions struct {
 	// HoldsLease is called before each handshake over TCP. If it returns true, an overloaded node serves the
 	// handshake before those of other clients. It may be nil.
 	HoldsLease func() bool
+	// Contact is not for use outside this module. It learns of the progress of handshakes, and may be nil.
+	Contact *overtime.Contact
 
 	// UserAgent is sent to the server before the library's own name.
 	//
@@ -98,7 +101,7 @@ func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(&freshCredentials{TransportCredentials: credentials.NewTLS(nil), o: o}),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { // without a proxy, like HTTP/3
-			return resolve.Dialer(&net.Dialer{Timeout: dialTimeout, KeepAlive: -1})(ctx, "tcp", address)
+			return o.Contact.Timed(resolve.Dialer(&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}))(ctx, "tcp", address)
 		}),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(o.UserAgent),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
@@ -186,7 +189,7 @@ func (f *freshCredentials) ClientHandshake(ctx context.Context, authority string
 		config.NextProtos = append(config.NextProtos, leaseHolder)
 	}
 	// grpc-go overwrites ServerName with the host of the authority.
-	return credentials.NewTLS(config).ClientHandshake(ctx, cmp.Or(config.ServerName, authority), conn)
+	return credentials.NewTLS(config).ClientHandshake(ctx, cmp.Or(config.ServerName, authority), f.o.Contact.Observe(conn))
 }
 
 func (f *freshCredentials) Clone() credentials.TransportCredentials { return f }

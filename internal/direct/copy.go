@@ -25,6 +25,7 @@ import (
 	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/service"
 )
 
@@ -59,11 +60,12 @@ type Options struct {
 type Copy struct {
 	Client *client.Client
 
-	logger *slog.Logger
-	clock  clock.Source // nil: the machine's
-	store  *watchedStore
-	host   *host.Host
-	front  *front
+	contact *overtime.Contact
+	logger  *slog.Logger
+	clock   clock.Source // nil: the machine's
+	store   *watchedStore
+	host    *host.Host
+	front   *front
 
 	jobs        *service.JobDesk
 	jobsChanged chan struct{}
@@ -73,7 +75,7 @@ type Copy struct {
 	running sync.WaitGroup
 }
 
-// Start returns once the copy has read the registry. ctx bounds only the start.
+// Start returns once the copy has read the registry. ctx bounds only the start, and may come from [overtime.With].
 func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m := &o.Member
 	jobTTL := m.TTL
@@ -87,11 +89,15 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	}
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
-	c := &Copy{logger: o.Logger, clock: m.Clock, jobsChanged: make(chan struct{}, 1)}
+	c := &Copy{contact: cmp.Or(overtime.From(ctx), overtime.NewContact()), logger: o.Logger, clock: m.Clock, jobsChanged: make(chan struct{}, 1)}
 	c.jobs = &service.JobDesk{Queue: runqueue.New(rand.Uint64()), Clock: cmp.Or[clock.Source](m.Clock, &clock.Clock{}), Wake: c.wakeJobs}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
-	c.store = newWatchedStore(newConnection(o.Open, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) }), o.Logger)
+	open := func(ctx context.Context, logger *slog.Logger) (*stores.Log, error) {
+		return o.Open(overtime.With(ctx, c.contact), logger)
+	}
+	c.store = newWatchedStore(newConnection(open, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) }), o.Logger)
+	c.store.contact = c.contact
 	m.Copy = link{c, jobTTL}
 	c.host, err = host.NewDirect(host.Options{
 		Core: log.Config{
@@ -111,6 +117,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	}
 	if err := c.start(ctx, o); err != nil {
 		_ = c.Client.Close() // it has no session yet
+		c.contact.SetFailing(true)
 		return nil, err
 	}
 	return c, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/copylink"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/service"
 )
 
@@ -109,6 +110,9 @@ type link struct {
 
 // JobTTL is part of [copylink.Copy].
 func (l link) JobTTL() time.Duration { return l.jobTTL }
+
+// Contact is part of [copylink.Copy].
+func (l link) Contact() *overtime.Contact { return l.contact }
 
 // Attach is part of [copylink.Replica].
 func (l link) Attach(deliver func(core.ReplicaMessage)) (copylink.Attachment[core.MemberMessage], error) {

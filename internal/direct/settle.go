@@ -64,7 +64,7 @@ func (s *Settlement) Await(ctx context.Context, scope string) bool {
 	limited, cancel := context.WithDeadline(ctx, s.ends)
 	defer cancel()
 	host, pauses, began := s.copy.host, backoff.Policy{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}, time.Now()
-	for attempt, changed := 1, host.Changed(); time.Now().Before(s.ends) && !s.settled(scope); attempt, changed = attempt+1, host.Changed() {
+	for attempt, changed := 1, host.Changed(); s.Pending(scope); attempt, changed = attempt+1, host.Changed() {
 		if time.Since(began) > time.Second/2 {
 			s.tell()
 		}
@@ -77,6 +77,11 @@ func (s *Settlement) Await(ctx context.Context, scope string) bool {
 		}
 	}
 	return true
+}
+
+// Pending reports whether [Settlement.Await] would wait.
+func (s *Settlement) Pending(scope string) bool {
+	return time.Now().Before(s.ends) && !s.settled(scope)
 }
 
 // settled reports whether nothing is left to wait for.

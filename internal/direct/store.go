@@ -12,11 +12,13 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 )
 
 // watchedStore passes calls to the store, and logs what their replies say about its health.
 type watchedStore struct {
 	conn     *connection
+	contact  *overtime.Contact
 	logger   *slog.Logger
 	unusable chan error // holds the first reason why waiting cannot help
 
@@ -96,6 +98,7 @@ func (s *watchedStore) note(fetch bool, r *store.Reply) {
 		s.logger.Info("the store works again")
 	}
 	s.warned = trouble != ""
+	s.contact.SetFailing(trouble != "")
 	if fetch && problem == "" && r.Lead != nil {
 		if s.term != 0 && s.term != r.Lead.Term {
 			s.logger.Warn("the store restarted, failed over or lost writes; new elections wait until the leases that it may have lost have ended")

@@ -2,18 +2,13 @@ package meshrun
 
 import (
 	"context"
-	"errors"
 	"syscall"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/wire/controlpb"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 )
 
 // hasShortLease reports whether the lease would end about as soon as the attempts to release it. A longer one is worth those
@@ -23,12 +18,22 @@ func (r *Run) hasShortLease() bool {
 	return !durable && r.ttl() <= longGraceTTL
 }
 
-// Close closes the client before the process exits. After a timeout or a signal, it does not wait for a registry that has stopped
-// answering. It then returns false, and the witness or the lease must end the session.
+// closeWithin is the shortest time that a signal leaves for closing the session.
+const closeWithin = 200 * time.Millisecond
+
+// Close closes the client before the process exits. After a timeout it waits only while the registry keeps answering, and after a
+// signal for one round trip. If that was not enough, it returns false, and the witness or the lease must end the session.
 func (r *Run) Close(c *client.Client) (waited bool) {
-	silent, closed := r.gaveUp != nil && !r.answers(c), make(chan error, 1)
+	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
-	for !silent {
+	patience, stop := context.WithCancel(context.Background())
+	defer stop()
+	go func() {
+		if r.outwait(patience, c.Contact()) {
+			stop()
+		}
+	}()
+	for {
 		select {
 		case err := <-closed:
 			if err != nil && !r.hasShortLease() {
@@ -36,10 +41,34 @@ func (r *Run) Close(c *client.Client) (waited bool) {
 			}
 			return true
 		case s := <-r.signals:
-			silent = (s == syscall.SIGTERM || s == syscall.SIGINT) && !r.answers(c)
+			if s == syscall.SIGTERM || s == syscall.SIGINT {
+				go func() { sleepAwake(patience, overtime.Silence); stop() }()
+			}
+		case <-patience.Done():
+			return false
 		}
 	}
-	return false
+}
+
+// outwait returns true when the time for closing is over, or false at once if it has no limit.
+func (r *Run) outwait(ctx context.Context, contact *overtime.Contact) bool {
+	switch {
+	case !r.hurriedAt.IsZero():
+		sleepAwake(ctx, max(overtime.Silence-time.Since(r.hurriedAt), closeWithin))
+	case !r.gaveUpAt.IsZero():
+		sleepAwake(ctx, closeWithin-time.Since(r.gaveUpAt))
+		contact.Await(ctx, r.gaveUpAt.Add(overtime.Limit))
+	default:
+		return false
+	}
+	return true
+}
+
+// sleepAwake sleeps for a time that a pause of this process does not use up.
+func sleepAwake(ctx context.Context, d time.Duration) {
+	ctx, cancel := backoff.WithWakingTimeout(ctx, d)
+	defer cancel()
+	<-ctx.Done()
 }
 
 func (r *Run) noteBlocked() {
@@ -48,15 +77,4 @@ func (r *Run) noteBlocked() {
 		text += "; to free it sooner, run " + r.Hint("jobs", "end", "--scope", r.Job.Scope.ID)
 	}
 	r.Note(text)
-}
-
-func (r *Run) answers(c *client.Client) bool {
-	const within = 200 * time.Millisecond
-	if late, ok := errors.AsType[*supervisor.NotElected](r.gaveUp); ok && late.Why.Obstacle == client.Unreachable {
-		return false
-	}
-	ctx, cancel := backoff.WithWakingTimeout(context.Background(), within)
-	defer cancel()
-	_, err := controlpb.NewLeadershipRegistryServiceClient(c).ListLeaders(ctx, &controlpb.ListLeadersRequest{Scope: r.Job.Scope.ID, Linearizable: true})
-	return err == nil || status.Code(err) == codes.NotFound
 }

@@ -40,10 +40,11 @@ type Run struct {
 	// Hint returns the command line of another omnirelay command on the same registry.
 	Hint func(words ...string) string
 
-	began   time.Time        // when it began to open a store
-	waited  time.Duration    // the part of the timeout that opening a store has taken
-	gaveUp  error            // the timeout or the signal that ended the wait
-	signals <-chan os.Signal // that may cut Close short
+	began     time.Time        // when it began to open a store
+	waited    time.Duration    // the part of the timeout that opening a store has taken
+	gaveUpAt  time.Time        // of the timeout or the signal that ended the wait
+	hurriedAt time.Time        // of the signal after which the exit must be prompt
+	signals   <-chan os.Signal // that may cut Close short
 }
 
 func (r *Run) ttl() time.Duration {
@@ -86,17 +87,18 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	job := &supervisor.Job{
 		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
 		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: pace / 10, Grace: cmp.Or(r.Grace, pace/5), StopWithin: r.StopWithin,
-		WaitFor: r.limit() - r.waited, Signals: signals, Note: r.Note, Witness: w, Command: command,
+		WaitFor: r.limit(), Signals: signals, Note: r.Note, Witness: w, Command: command,
 	}
 	if !r.began.IsZero() {
 		ctx = wallclock.WithStart(ctx, r.began)
 	}
 	if r.limit() > 0 {
-		ctx = jobcall.WithTimeout(ctx, r.limit())
+		ctx = jobcall.WithSpent(jobcall.WithTimeout(ctx, r.limit()), r.waited)
 	}
 	if r.hasShortLease() {
-		r.signals, ctx = signals, jobcall.OnHurry(ctx, func() { r.gaveUp = context.Canceled })
+		r.signals, ctx = signals, jobcall.OnHurry(ctx, func() { r.hurriedAt = time.Now() })
 	}
+	deadline := time.Now().Add(r.limit() - r.waited)
 	code, err := job.Run(jobcall.BeforeExit(context.WithoutCancel(ctx)))
 	if err == nil && code != 0 && (r.Quiet || r.isJob()) {
 		r.Note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
@@ -104,8 +106,10 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	if errors.Is(err, client.ErrLeaseLapsed) {
 		r.noteRefusal(ctx, c)
 	}
-	if errors.Is(err, supervisor.ErrNotElected) || errors.As(err, new(*supervisor.Interrupted)) {
-		r.gaveUp = err
+	if errors.Is(err, supervisor.ErrNotElected) {
+		r.gaveUpAt = deadline
+	} else if errors.As(err, new(*supervisor.Interrupted)) {
+		r.gaveUpAt = time.Now()
 	}
 	return r.result(code, withoutMethodName(err))
 }

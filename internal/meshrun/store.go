@@ -11,11 +11,9 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/direct"
 )
-
-// lastChance is enough for an election, or to say what prevents it, if opening the store has used up the timeout.
-const lastChance = 250 * time.Millisecond
 
 // OpenStore makes this process a copy in direct mode. It waits for an unreachable store as it would for a cluster. The end
 // of ctx counts as SIGTERM.
@@ -30,7 +28,10 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 		limited, cancel = context.WithTimeout(ctx, r.limit())
 		defer cancel()
 	}
-	c, err := r.awaitStore(limited, func(ctx context.Context) (*direct.Copy, error) { return start(ctx, o) })
+	contact := overtime.NewContact()
+	opening, cancel := contact.Extend(overtime.With(ctx, contact), limited, r.began.Add(r.limit()+overtime.ConnectLimit))
+	defer cancel()
+	c, err := r.awaitStore(opening, func(ctx context.Context) (*direct.Copy, error) { return start(ctx, o) })
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, Signalled(syscall.SIGTERM)
@@ -42,7 +43,9 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 	default: // --no-wait must not take a dead leader for a live one, however long its TTL is
 		c.NewSettlement(ctx).Await(ctx, r.Job.Scope.ID)
 	}
-	r.waited = min(time.Since(r.began), r.Timeout-min(r.Timeout/10, lastChance))
+	if r.Timeout > 0 {
+		r.waited = time.Since(r.began)
+	}
 	return c.Client, nil
 }
 

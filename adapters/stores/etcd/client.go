@@ -30,6 +30,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
@@ -55,6 +56,7 @@ var (
 // etcd's client repeats writes that may have taken effect, and sends them to whoever answers by then.
 type server struct {
 	options  Options
+	contact  *overtime.Contact
 	name     string             // tells its own notifications from those of others
 	member   atomic.Uint32      // the endpoint that is asked until it fails, so that one that hangs costs a call or two
 	revision atomic.Int64       // of the latest answer
@@ -98,6 +100,7 @@ func (s *server) Close() (err error) {
 // connection is dialled only once, so that all its requests reach the same server.
 type connection struct {
 	*grpc.ClientConn
+	contact  *overtime.Contact
 	dialled  atomic.Bool
 	identity atomic.Value // of that server once it has answered, a string
 	using    sync.RWMutex // read by each request under way
@@ -113,7 +116,17 @@ func (c *connection) dial(ctx context.Context, address string) (net.Conn, error)
 	if c.dialled.Swap(true) {
 		return nil, errors.New("the connection broke")
 	}
-	return resolve.Dialer(&net.Dialer{})(ctx, "tcp", address)
+	return c.contact.Timed(resolve.Dialer(&net.Dialer{}))(ctx, "tcp", address)
+}
+
+// observed makes a connection report its traffic.
+type observed struct {
+	credentials.TransportCredentials
+	contact *overtime.Contact
+}
+
+func (o observed) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return o.TransportCredentials.ClientHandshake(ctx, authority, o.contact.Observe(conn))
 }
 
 // connection returns the one to an endpoint, or a new one if that broke. It does not wait.
@@ -135,9 +148,9 @@ func (s *server) connection(endpoint string) (c *connection, err error) {
 	if strings.EqualFold(scheme, "http") {
 		security = insecure.NewCredentials()
 	}
-	c = &connection{}
+	c = &connection{contact: s.contact}
 	c.ClientConn, err = grpc.NewClient("passthrough:///"+address,
-		grpc.WithContextDialer(c.dial), grpc.WithTransportCredentials(security), grpc.WithUnaryInterceptor(markUnsent),
+		grpc.WithContextDialer(c.dial), grpc.WithTransportCredentials(observed{security, s.contact}), grpc.WithUnaryInterceptor(markUnsent),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: deadAfter}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: deadAfter}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))

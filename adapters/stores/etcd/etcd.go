@@ -24,6 +24,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 )
 
@@ -45,6 +46,7 @@ type Options struct {
 // Open is stores.Open for what lies below a prefix of an etcd cluster.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s := newServer(o)
+	s.contact = overtime.From(ctx)
 	log, err := stores.Open(ctx, s, o.ClusterID, s.checkPrefix, s.checkMembers)
 	if err == nil {
 		s.background.Go(func() { s.watchCompaction(s.life) })

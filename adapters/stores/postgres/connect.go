@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
@@ -177,7 +178,7 @@ func dialer(dial pgconn.DialFunc) pgconn.DialFunc {
 		if host, port, _ := net.SplitHostPort(address); isAbstractSocket(host) {
 			network, address = "unix", host+"/.s.PGSQL."+port
 		}
-		conn, err := dial(ctx, network, address)
+		conn, err := overtime.From(ctx).Dialer(dial)(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

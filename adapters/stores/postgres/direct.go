@@ -13,6 +13,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/storeurl"
 )
 
@@ -102,12 +103,13 @@ func (s *server) openDirect(ctx context.Context, hosts func(context.Context) ([]
 		return nil, store.Unfitf("the registry needs a schema of its own, because migration tools drop unknown tables from public; choose another one")
 	}
 	s.life, s.end = context.WithCancel(context.Background())
+	contact := overtime.From(ctx)
 	s.pool = newPool(s.life, 1, func(ctx context.Context) (*pgx.Conn, error) {
 		settings, err := hosts(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return s.listener.connect(ctx, settings, s.options.Schema)
+		return s.listener.connect(overtime.With(ctx, contact), settings, s.options.Schema)
 	})
 	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
 }

@@ -12,6 +12,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 )
@@ -72,10 +74,11 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
 	s := &server{name: rand.Text(), keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster, monotonic: o.monotonic}
+	contact := overtime.From(ctx)
 	s.client = redis.NewClient(&redis.Options{
 		Addr: o.Address, DB: o.DB, DialTimeout: deadAfter,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dialer(o.Credentials.Current().TLS)(ctx, network, address)
+			conn, err := dialer(o.Credentials.Current().TLS, contact)(ctx, network, address)
 			if err != nil {
 				return newFailedDial(err), nil
 			}
@@ -92,7 +95,12 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		// Flat replies, and nothing pushed.
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
-	return stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
+	stop := context.AfterFunc(ctx, func() { _ = s.client.Close() }) // the library heeds only deadlines
+	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
+	if !stop() {
+		return nil, fmt.Errorf("the server has not answered: %w", ctx.Err())
+	}
+	return log, err
 }
 
 // checkPrefix refuses a prefix that has no head, but keys of release 0.1. An import leaves those keys in place.
@@ -114,7 +122,7 @@ func (s *server) checkPrefix(ctx context.Context, prefix string) error {
 
 // dialer makes connections that notice within about deadAfter that the other
 // machine is gone, idle or not. A server that is merely slow is waited for.
-func dialer(config *tls.Config) func(context.Context, string, string) (net.Conn, error) {
+func dialer(config *tls.Config, contact *overtime.Contact) func(context.Context, string, string) (net.Conn, error) {
 	plain := &net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deadAfter / 2, Interval: deadAfter / 2, Count: 1},
 		Control: func(network, address string, c syscall.RawConn) error {
@@ -124,10 +132,11 @@ func dialer(config *tls.Config) func(context.Context, string, string) (net.Conn,
 			return boundSilence(network, address, c)
 		},
 	}
+	dial := contact.Dialer(resolve.Dialer(plain))
 	if config == nil {
-		return resolve.Dialer(plain)
+		return dial
 	}
-	return resolve.TLSDialer(plain, config)
+	return resolve.WithTLS(dial, 0, config)
 }
 
 // failedDial reports a dial's error when the connection is first used. After a few failed dials the library would try

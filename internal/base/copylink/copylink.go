@@ -1,13 +1,19 @@
 // Package copylink is what the SDK knows of the copy that serves it in direct mode.
 package copylink
 
-import "time"
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/internal/base/overtime"
+)
 
 // Copy is a copy in the client's own process. It is also a [Replica] for the messages of package core, which this package
 // cannot import.
 type Copy interface {
 	// JobTTL returns the TTL that the user has chosen, or 0. It may be longer than a service's TTL can be.
 	JobTTL() time.Duration
+	// Contact knows whether the store keeps answering.
+	Contact() *overtime.Contact
 }
 
 // Replica serves the sessions of jobs.

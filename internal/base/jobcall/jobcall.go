@@ -22,6 +22,19 @@ func Timeout(ctx context.Context) (d time.Duration, limited bool) {
 	return time.Until(deadline), limited
 }
 
+type spentKey struct{}
+
+// WithSpent tells the supervisor how much of the time of [WithTimeout] has passed before its call. It may be more than all of it.
+func WithSpent(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, spentKey{}, d)
+}
+
+// Spent returns the value of [WithSpent], or 0.
+func Spent(ctx context.Context) time.Duration {
+	d, _ := ctx.Value(spentKey{}).(time.Duration)
+	return d
+}
+
 type stoppedKey struct{}
 
 // OnStopped asks the supervisor to call f if a run fails only because its command was asked to stop. Its result is

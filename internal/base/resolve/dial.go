@@ -24,14 +24,19 @@ func Dialer(d *net.Dialer) DialFunc { return process.dialer(d.DialContext) }
 // TLSDialer is like [Dialer], and also makes the TLS handshake, for which the timeout of d starts again. If config has
 // no ServerName, the certificate must name the host of the address.
 func TLSDialer(d *net.Dialer, config *tls.Config) DialFunc {
+	return WithTLS(Dialer(d), d.Timeout, config)
+}
+
+// WithTLS adds the handshake of [TLSDialer] to any dialer. A timeout of 0 means none.
+func WithTLS(dial DialFunc, timeout time.Duration, config *tls.Config) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		raw, err := Dialer(d)(ctx, network, address)
+		raw, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		if d.Timeout > 0 {
+		if timeout > 0 {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, d.Timeout)
+			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
 		host, _, _ := net.SplitHostPort(address)

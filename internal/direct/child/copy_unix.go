@@ -4,6 +4,7 @@ package child
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/witness"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -31,10 +33,12 @@ const (
 
 // servedCopy is one copy with its HTTP API. It keeps trying to open a store that is unreachable.
 type servedCopy struct {
-	logger  *slog.Logger
-	cancel  context.CancelFunc
-	trouble atomic.Pointer[core.Error] // why it does not serve yet, or never will
-	started chan struct{}              // closed once the fields below are final; they are nil if the start has failed
+	logger   *slog.Logger
+	cancel   context.CancelFunc
+	contact  *overtime.Contact
+	heldBack atomic.Pointer[func() bool] // whether a request still waits for old leases
+	trouble  atomic.Pointer[core.Error]  // why it does not serve yet, or never will
+	started  chan struct{}               // closed once the fields below are final; they are nil if the start has failed
 
 	copy    *direct.Copy
 	api     *api.Server
@@ -43,13 +47,13 @@ type servedCopy struct {
 
 func startCopy(s starter, ttl time.Duration, logger *slog.Logger) *servedCopy {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &servedCopy{logger: logger, cancel: cancel, started: make(chan struct{})}
+	c := &servedCopy{logger: logger, cancel: cancel, contact: overtime.NewContact(), started: make(chan struct{})}
 	c.trouble.Store(unavailable(s.String() + " has not answered yet"))
 	go func() {
 		defer close(c.started)
-		if c.copy = c.open(ctx, s, ttl); c.copy != nil {
+		if c.copy = c.open(overtime.With(ctx, c.contact), s, ttl); c.copy != nil {
 			c.api, c.handler = serveAPI(c.copy, ttl)
-			c.handler = afterOldLeases(c.copy.NewSettlement(ctx), c.handler)
+			c.handler = c.afterOldLeases(c.copy.NewSettlement(ctx), c.handler)
 		}
 	}()
 	return c
@@ -80,7 +84,21 @@ func (c *servedCopy) open(ctx context.Context, s starter, ttl time.Duration) *di
 // refused reports whether the start has failed for good.
 func (c *servedCopy) refused() bool { return c.trouble.Load().Code == core.CodeInvalid }
 
+// serveContact tells the parent's calls how much longer they may outlast their timeouts, unless the store answers again.
+func (c *servedCopy) serveContact(w http.ResponseWriter) {
+	remaining := c.contact.Remaining()
+	if waits := c.heldBack.Load(); waits != nil && (*waits)() { // a timeout must end that wait
+		remaining = 0
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = fmt.Fprintf(w, `{"remainingMs":%d}`, remaining.Milliseconds()) // the parent asks again
+}
+
 func (c *servedCopy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/contact" {
+		c.serveContact(w)
+		return
+	}
 	select {
 	case <-c.started:
 		if c.handler != nil {

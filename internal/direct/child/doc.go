@@ -4,6 +4,7 @@
 //
 // The parent passes a Unix socket pair as standard input, sends the greeting of the witness protocol, and then uses the
 // HTTP API as channel_unix.go describes. The headers of each request name the store, the member and the TTL.
+// One more route, /contact, says at once whether the store keeps answering; see package overtime.
 //
 // The child reports an exit once every copy of the socket is closed and its parent process has changed. A copy renews
 // only the sessions that it has opened, because it needs its own acknowledgements to resume one safely.

@@ -14,11 +14,14 @@ import (
 )
 
 // afterOldLeases holds back the requests that could take a dead leader for a live one. Each waits only for its own scope.
-func afterOldLeases(s *direct.Settlement, next http.Handler) http.Handler {
+func (c *servedCopy) afterOldLeases(s *direct.Settlement, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if scope, asks := asksForLeader(r); asks {
 			if strings.Contains(scope, "*") {
 				scope = ""
+			}
+			if s.Pending(scope) {
+				c.heldBack.Store(new(func() bool { return s.Pending(scope) }))
 			}
 			ctx, cancel := context.WithTimeout(r.Context(), holdFor)
 			defer cancel()
