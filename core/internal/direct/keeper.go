@@ -47,10 +47,11 @@ func (o *ownSession) ackedAge(now core.Time) time.Duration {
 	return now.Sub(o.acked.at)
 }
 
-// keepalive is the number of a keepalive, and when this copy received it.
+// keepalive is the number of a keepalive, and when and where this copy received it.
 type keepalive struct {
 	number uint64
 	at     core.Time
+	conn   core.ConnID
 }
 
 // watchedSession is what this copy has seen of a live session's renewals.
@@ -87,7 +88,7 @@ func (l *Log) Renew(conn core.ConnID, k *core.Keepalive) {
 	}
 	l.noteJob(&s)
 	if k.Number > o.received.number && k.ViewPosition >= o.mustSee {
-		o.conn, o.received = conn, keepalive{k.Number, l.env.Now}
+		o.conn, o.received = conn, keepalive{k.Number, l.env.Now, conn}
 	}
 }
 
@@ -205,7 +206,10 @@ func (k *keeper) acknowledge(s *registry.SessionStatus, stored uint64) (held boo
 		o.lapsedAt = k.env.Now
 	}
 	o.acked = o.checking
-	k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked.number}, Home: k.env.Config.ID, Conn: o.conn})
+	// Over HTTP, each keepalive waits on a connection of its own, and the next one may have come before a far store has answered.
+	for _, conn := range slices.Compact([]core.ConnID{o.acked.conn, o.conn}) {
+		k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked.number}, Home: k.env.Config.ID, Conn: conn})
+	}
 	return false
 }
 
