@@ -31,6 +31,10 @@ const (
 	s3Heartbeat     = time.Second
 )
 
+// ownTiming lists the settings that turn the defaults of S3 off. A value that was chosen to fit the general defaults could be
+// invalid with those.
+var ownTiming = []string{"heartbeatInterval", "electionTimeout", "maxElectionWindow", "renewalLeadTime"}
+
 // deriveStoreTiming sets the timing that suits an external store, unless it was written.
 func (c *Config) deriveStoreTiming() {
 	if !c.Registry.External() {
@@ -42,16 +46,42 @@ func (c *Config) deriveStoreTiming() {
 	if !c.written("electionTimeout") {
 		c.ElectionTimeout = storeElectionTimeout
 	}
-	// A value that was chosen to fit the general defaults could be invalid with those of S3.
-	if c.Registry.Store != StoreS3 || slices.ContainsFunc([]string{"heartbeatInterval", "electionTimeout", "maxElectionWindow", "renewalLeadTime"}, c.written) {
+	if c.Registry.Store != StoreS3 || slices.ContainsFunc(ownTiming, c.written) {
 		return
 	}
 	if !c.written("leaseDuration") {
 		c.LeaseDuration = s3LeaseDuration
 	}
-	c.HeartbeatInterval = min(max(c.LeaseDuration/15, storeHeartbeat), s3Heartbeat).Truncate(time.Millisecond)
-	c.ElectionTimeout = max(4*c.HeartbeatInterval, storeElectionTimeout)
+	c.HeartbeatInterval, c.ElectionTimeout = c.s3Timing()
 	c.MaxElectionWindow = min(max(2*c.LeaseDuration, c.MaxElectionWindow), time.Hour)
+}
+
+// s3Timing returns the defaults of S3.
+func (c *Config) s3Timing() (heartbeat, electionTimeout time.Duration) {
+	heartbeat = s3Heartbeat
+	if c.written("leaseDuration") {
+		heartbeat = min(max(c.LeaseDuration/15, storeHeartbeat), s3Heartbeat).Truncate(time.Millisecond)
+	}
+	return heartbeat, max(4*heartbeat, storeElectionTimeout)
+}
+
+// StoreCallTimeout returns how long a call of the store may take. That is electionTimeout, unless another setting has lowered the
+// default of S3.
+func (c *Config) StoreCallTimeout() time.Duration {
+	if c.Registry.Store != StoreS3 || c.written("electionTimeout") {
+		return c.ElectionTimeout
+	}
+	_, usual := c.s3Timing()
+	return max(usual, c.ElectionTimeout)
+}
+
+// warnOfS3Timing is needed because a registrar resigns after an electionTimeout without an answer, however long a call may take.
+func (c *Config) warnOfS3Timing(j judge) {
+	if i := slices.IndexFunc(ownTiming, c.written); i >= 0 {
+		j.refuseIf(c.StoreCallTimeout() > c.ElectionTimeout, ownTiming[i], "lowers electionTimeout from S3's default of %v to %v, so slow requests "+
+			"can depose the registrar; set electionTimeout: %[1]v and leaseDuration: %[3]v, or electionTimeout: %[2]v for a server nearby",
+			c.StoreCallTimeout(), c.ElectionTimeout, max(c.LeaseDuration, s3LeaseDuration))
+	}
 }
 
 // Registry says where the registry is kept, the same on every node. Only the block

@@ -112,6 +112,23 @@ func TestS3Timing(t *testing.T) {
 	}
 }
 
+func TestOtherTimingDoesNotShortenTheCallsOfS3(t *testing.T) {
+	for written, want := range map[string]string{ // the timeout, and whether the node warns
+		"": "4s false", "leaseDuration: 2s": "1s false", "electionTimeout: 900ms": "900ms false",
+		"maxElectionWindow: 1m": "4s true", "renewalLeadTime: 1500ms": "4s true",
+		"maxElectionWindow: 1m\n    leaseDuration: 2s":                           "1s false",
+		"maxElectionWindow: 1m\n    leaseDuration: 15s\n    electionTimeout: 4s": "4s false",
+	} {
+		c, problems := load(registry(chosen[StoreS3]) + "    " + written + "\n")
+		if problems != "" {
+			t.Fatalf("%s: %s", written, problems)
+		}
+		if got := fmt.Sprint(c.StoreCallTimeout(), strings.Contains(fmt.Sprint(c.Warnings()), "set electionTimeout: 4s")); got != want {
+			t.Errorf("%s: %s, want %s", written, got, want)
+		}
+	}
+}
+
 func TestWrittenTimesStay(t *testing.T) {
 	c, problems := load(registry(chosen[StoreEtcd])+"    electionTimeout: 900ms\n", "MESH_LEADERSHIP__HEARTBEATINTERVAL=150ms")
 	if problems != "" || c.ElectionTimeout != 900*time.Millisecond || c.HeartbeatInterval != 150*time.Millisecond {

@@ -115,6 +115,7 @@ func (c *Config) Warnings() (found Problems) {
 	j.check("maxElectionWindow", c.shortWindow())
 	c.warnOfMemberScopes(j)
 	c.warnOfIneffective(j)
+	c.warnOfS3Timing(j)
 	c.Access.warn(j.below("access"), c.ClusterID)
 	return c.Locate(found)
 }

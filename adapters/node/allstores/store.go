@@ -53,7 +53,11 @@ func open(ctx context.Context, c *config.Config, logger *slog.Logger) (*stores.L
 			Address: r.Redis.Address, Username: r.Redis.Username, Credentials: secrets, DB: r.Redis.DB, Prefix: r.Redis.Prefix, ClusterID: c.ClusterID,
 		})
 	}
-	return s3.Open(ctx, s3.Options{
+	log, err := s3.Open(ctx, s3.Options{
 		Endpoint: r.S3.Endpoint, Region: r.S3.Region, Bucket: r.S3.Bucket, Prefix: r.S3.Prefix, Credentials: secrets, ClusterID: c.ClusterID,
 	})
+	if err == nil {
+		log.AllowAtLeast(c.StoreCallTimeout())
+	}
+	return log, err
 }
