@@ -21,7 +21,10 @@ export class Claim {
   readonly #size: number
   #patience = recordWithin
 
-  constructor(private readonly settings: Settings, private readonly pool: Pool, private readonly scope: string, readonly wish: Stand) {
+  constructor(
+    private readonly settings: Settings, private readonly pool: Pool, private readonly scope: string, readonly wish: Stand,
+    private readonly endWait: (error: Refused) => void,
+  ) {
     this.#size = Math.max(minSize, Buffer.byteLength(JSON.stringify(Object.values(wish.selector))))
     this.nodes = new Nodes(settings, { uses: pool.sockets })
   }
@@ -52,8 +55,10 @@ export class Claim {
   }
 
   #occupy(shared: SharedSession, scope: string, has: Partial<Slot> = {}): Slot {
-    const { settings } = this, won = new AbortController()
-    const slot = this.slot = { shared, scope, size: this.#size, log: settings.log, won, stands: false, fence: 0, hasRun: false, ...has }
+    const { settings, wish, endWait } = this, won = new AbortController()
+    const slot = this.slot = {
+      shared, scope, wish, endWait, size: this.#size, log: settings.log, won, stands: false, fence: 0, hasRun: false, ...has,
+    }
     if (settings.store) this.#patience = Math.max(this.#patience, shared.session.ttl) // a long lease is meant to outlast an outage
     shared.add(slot)
     warnOfShortTtl(settings, shared.opened)

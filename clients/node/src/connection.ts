@@ -5,7 +5,7 @@ import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
 import { retire, type Sockets } from './sockets.js'
 import type { Store } from './store.js'
-import { onAbort } from './time.js'
+import { now, onAbort } from './time.js'
 
 export interface Call {
   path: string
@@ -16,6 +16,8 @@ export interface Call {
   apart?: boolean
   /** The call keeps no process alive. */
   background?: boolean
+  /** Is called after the TCP and the TLS handshake of a new connection, with the time since the request. */
+  connected?: (took: number) => void
 }
 
 /** The HTTPS connections to one node, or in direct mode the way to the child process. */
@@ -36,7 +38,7 @@ export class Connection {
     return store ? sendToChild(store, call, signal) : this.#sendToNode(call, signal)
   }
 
-  #sendToNode({ path, body, headers, apart, background }: Call, signal: AbortSignal): Promise<Answer> {
+  #sendToNode({ path, body, headers, apart, background, connected }: Call, signal: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the bearer function may hang
       this.settings.bearer().then(bearer => {
@@ -49,7 +51,12 @@ export class Connection {
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
         }, response => {
           resolve({ status: response.statusCode ?? 0, headers: response.headers, body: response })
-        }).on('socket', socket => { if (background) socket.unref() }).on('error', reject).end(body && JSON.stringify(body))
+        }).on('socket', socket => {
+          if (background) socket.unref()
+          if (!connected || !socket.connecting) return
+          const began = now()
+          for (const step of ['connect', 'secureConnect']) socket.once(step, () => { connected(now() - began) })
+        }).on('error', reject).end(body && JSON.stringify(body))
         if (this.left.aborted) this.leave()
       }).catch(reject)
     })

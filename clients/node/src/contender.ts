@@ -10,6 +10,7 @@ import { Lines } from './lines.js'
 import { longPoll, Nodes } from './nodes.js'
 import { askKey, ofBegin } from './old-nodes.js'
 import type { LeadOptions } from './options.js'
+import { patienceAfter } from './overtime.js'
 import { Pool } from './pool.js'
 import type { Stand } from './scope.js'
 import type { Session } from './session.js'
@@ -34,6 +35,8 @@ export interface Wish {
   options: LeadOptions
   /** Aborted when no further wait may begin. A pending request may still win the scope. */
   over: AbortSignal
+  /** Aborted when it is too late even for a first try. */
+  late: AbortSignal
   /** Aborted when the caller no longer wants the scope. */
   left: AbortSignal
   endWait(error: unknown): void
@@ -61,17 +64,37 @@ export class Contender {
   #runs = 0 // that this call has asked to begin
   #pending: Promise<unknown> | undefined // the requests that were started while the work ran
   #isLeaving = false
+  #hasWaited = false // its first try is over
+  #firstAnswerTook = 0
 
   /** The caller must in the end call {@link finish}. */
   constructor(private readonly settings: Settings, private readonly wish: Wish, private readonly key: Key | undefined) {
     this.#pool = Pool.enter(settings, wish.stand.priority)
     lines.set(this.#pool, this.#lines = lines.get(this.#pool) ?? new Lines())
-    this.#claim = new Claim(settings, this.#pool, wish.scope, wish.stand)
+    this.#claim = new Claim(settings, this.#pool, wish.scope, wish.stand, error => { wish.endWait(error) })
   }
 
   /** Why the call waits, if that is known. */
   get why(): string {
     return this.#claim.nodes.trouble || (this.#obstacle?.detail ?? '')
+  }
+
+  /** How long to wait for the first answer in overtime. */
+  get patience(): number {
+    return patienceAfter(this.#firstAnswerTook)
+  }
+
+  /** See {@link Contact.outwait}. */
+  outwait(least: number, limit: number, ...signals: AbortSignal[]): Promise<void> {
+    const { sockets } = this.#pool
+    const ask = async (): Promise<number> =>
+      (await new Nodes(this.settings, { uses: sockets }).call<{ remainingMs: number }>({ path: '/contact' })).remainingMs
+    return sockets.contact.outwait(least, limit, this.settings.store && ask, ...signals)
+  }
+
+  // Aborted when the call must ask for the scope no more.
+  get #spent(): AbortSignal {
+    return this.#hasWaited ? this.wish.over : this.wish.late
   }
 
   get #first(): Contender {
@@ -86,15 +109,18 @@ export class Contender {
   async acquire(): Promise<Begun> {
     const { over } = this.wish, early = Number(this.key?.periodStart) - Date.now()
     if (early > 0) await idle(early, over)
+    this.#hasWaited = early > 0
     if (this.key) this.#report(this.key, '')
     try {
-      for (let step = 'take'; !over.aborted;) {
+      for (let step = 'take'; !this.#spent.aborted;) {
         const obstacle = this.#obstacle?.detail, again = now() + pollEvery
         const next = await (step === 'take' ? this.#take() : step === 'watch' ? this.#watch(longPoll.wait) : this.#campaign())
           .catch((error: unknown) => this.#outwaitLimit(error).then(() => step))
         if (typeof next !== 'string') return next
         await this.#claim.release()
-        if (next === step && this.#obstacle?.detail === obstacle) await idle(again - now(), over)
+        const repeats = next === step && this.#obstacle?.detail === obstacle
+        this.#hasWaited ||= repeats || step !== 'take' || next === 'watch'
+        if (repeats) await idle(again - now(), over)
         step = next
       }
       throw new Unavailable('the wait has ended')
@@ -145,6 +171,7 @@ export class Contender {
   #note(obstacle: Obstacle | undefined, stops: boolean, more?: ErrorOptions): void {
     const { scope, waits, options } = this.wish
     const { kind, detail } = this.#obstacle = obstacle ?? { kind: 'led', detail: stops ? 'another process leads it' : vacant }
+    this.#hasWaited ||= Boolean(obstacle)
     if (waits || !stops && kind !== 'limited') return
     if (kind !== 'led') throw new GaveUp(`gave up on ${scope}: ${detail}`, more)
     const why = `${scope} is busy: ${detail}`
@@ -153,18 +180,21 @@ export class Contender {
 
   // Sends TakeRun. With `wait`, it only watches.
   async #ask(wait?: string): Promise<TakeAnswer> {
-    const { key, settings, wish: { scope, stand, waits, options, over, left } } = this, claim = this.#claim, since = key?.due.revision
+    const { key, settings, wish: { scope, stand, waits, options, over, late, left } } = this, claim = this.#claim
+    const since = key?.due.revision, sent = now()
     const request: TakeRequest = {
       ...key ? { ...key.fields, ...key.times, since } : { scope, lock: true },
       callId: this.#callId, stand, timeout: ifSet(options.timeout), noWait: !waits, fixedTtl: settings.fixedTtl, shareSession: true,
       open: { ...await claim.identity(left), ttl: toDuration(settings.ttl), base: since || 1 },
     }
-    const send = (fields: TakeRequest): Promise<TakeAnswer> => !wait ? claim.take(fields, left) : claim.nodes.insist({
+    const send = (fields: TakeRequest): Promise<TakeAnswer> => !wait ? claim.take(fields, late) : claim.nodes.insist({
       path: takePath, body: { ...fields, sessions: claim.sessions, requestId: randomUUID(), wait },
       timeout: longPoll.timeout, cancel: [over],
     }, over)
-    const answer = await this.#pool.oldNodes.take(request, send, key && (() => askKey(claim.nodes, key, wait === longPoll.wait, over)))
+    const askOldNode = key && (() => askKey(claim.nodes, key, wait === longPoll.wait, this.#spent))
+    const answer = await this.#pool.oldNodes.take(request, send, askOldNode)
     const { next, fenceToken } = answer
+    this.#firstAnswerTook ||= now() - sent
     this.#asked.abort('answered')
     if (key && fenceToken && next !== 'run') await claim.giveBack(fenceToken) // an earlier attempt began a run, which has ended
     key?.accept(answer)
@@ -201,6 +231,7 @@ export class Contender {
     if (!this.key) await this.#waitFor(turn)
     while (!turn.aborted) {
       const ahead = this.#first
+      this.#hasWaited = true
       this.#obstacle ??= { kind: 'led', detail: 'another call of this process is ahead in line' }
       await idle(waits || ahead.#hasLeft ? watchAfter : 0, turn, over)
       if (over.aborted || this.#first === ahead && !ahead.#hasLeft) break
@@ -222,8 +253,8 @@ export class Contender {
     if (key && waits && !this.#watching) void this.#watchKey(key) // a caller that does not wait must supersede nobody
     try {
       await this.#waitFor(turn)
-      const slot = await claim.join(true, over), { session } = slot.shared
-      await untilAny([over, session.ended], giveUp => claim.stand(slot, giveUp))
+      const slot = await claim.join(true, this.#spent), { session } = slot.shared
+      await untilAny([this.#spent, session.ended], giveUp => claim.stand(slot, giveUp))
         .catch((error: unknown) => { if (session.valid()) throw error })
       await idle(Infinity, session.ready, session.ended, this.wish.left)
       await this.#waitFor(slot.won.signal, session.ended)

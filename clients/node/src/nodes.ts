@@ -109,10 +109,16 @@ export class Nodes {
     const longest = backoff?.timeout(timeout, path === this.#slow.path && sent < this.#slow.until) ?? timeout
     const silence = new Silence({ usual: timeout, longest, giveUp, keepsAlive: !background }, abort)
     const cancels = attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []
+    const contact = store ? undefined : (this.sharing.uses ?? this.sharing.steers)?.contact
+    const connected = (took: number): void => {
+      contact?.connected(took)
+      if (contact && !controller.signal.aborted) silence.restart() // the handshakes with a far node would use up the timeout
+    }
     try {
-      const response = await connection.send({ ...attempt, background }, controller.signal)
+      const response = await connection.send({ ...attempt, background, connected }, controller.signal)
       const answer = await readJson(await accepted(response), () => { silence.restart() })
       this.served()
+      contact?.heard()
       if (backoff && now() - sent > timeout) this.#slow = { path, until: now() + slowFor }
       return answer as T
     } catch (error) {

@@ -21,11 +21,14 @@ export class Session {
   expiry = 0
   /** Why the campaign cannot continue in another session. */
   failure: Error | undefined
+  /** If it is set, a denied keepalive calls it, and ends the session only if the lease runs out. */
+  denied: (() => void) | undefined
   readonly #ended = new AbortController()
   readonly #viewed = new AbortController()
   readonly #interval: number
   readonly #short: boolean
   #acknowledged = false
+  #denial: Refused | undefined // of the latest keepalive
   #number = 0
   #renewedAt = Infinity // when the latest acknowledged keepalive was sent
   #renewed = new AbortController()
@@ -83,7 +86,8 @@ export class Session {
   /** The last keepalive interval of the lease is left for the work to stop, and for a clock that is being slewed. */
   valid(): boolean {
     if (this.#acknowledged && !this.ended.aborted && now() >= this.expiry - this.#interval) {
-      this.#lose('the lease has expired, because no node answered, the event loop was blocked, or the process was paused')
+      if (this.#denial) this.fail(this.#denial)
+      else this.#lose('the lease has expired, because no node answered, the event loop was blocked, or the process was paused')
     }
     return !this.ended.aborted
   }
@@ -112,11 +116,15 @@ export class Session {
       this.#extend(sent + fromDuration(lease)) // lease-length
       this.#apply(view)
       this.#renewedAt = sent
+      this.#denial = undefined
       this.#renewed.abort('renewed')
       this.#renewed = new AbortController()
       return !view?.more || await this.keepalive(via)
     } catch (error) {
-      if (!(error instanceof Unavailable)) this.fail(error)
+      if (isRefused(error, 'denied') && this.denied && this.#acknowledged) {
+        this.#denial = error
+        this.denied()
+      } else if (!(error instanceof Unavailable)) this.fail(error)
       return false
     }
   }

@@ -1,10 +1,11 @@
 import type { Claim, Opened, Resignation, Result } from './api.js'
 import { cleanUp } from './clean-up.js'
-import { isRefused } from './errors.js'
+import { isRefused, type Refused } from './errors.js'
 import type { Leadership } from './leadership.js'
 import type { Log } from './log.js'
 import { Nodes } from './nodes.js'
 import { withoutUnstarted } from './old-nodes.js'
+import type { Stand } from './scope.js'
 import { Session } from './session.js'
 import type { Settings } from './settings.js'
 import type { Sockets } from './sockets.js'
@@ -17,6 +18,9 @@ export const keepIdle = 2000
 export const unstarted: Result = { succeeded: false, unstarted: true, error: 'the work was not started' }
 
 const room = 16_000 // bytes; a session may have 256 selectors of 16 KiB in all
+// A node checks the grant for a candidacy before its session. No session has this id, so a request changes nothing.
+const checkGrant = `/control/sessions/${Number.MAX_SAFE_INTEGER}/stand`
+const checkAgain = 250
 const delaysExit = 5000
 const outlastStore = 3_600_000 // in direct mode, a lease does not run out while the store is down
 
@@ -25,6 +29,8 @@ export interface Slot {
   shared: SharedSession
   /** It is empty if the call only reports a result. */
   scope: string
+  wish: Stand
+  endWait: (error: Refused) => void
   size: number
   log: Log
   stands: boolean
@@ -62,6 +68,7 @@ export class SharedSession {
   #isRetired = false
   #isStopped: boolean
   #isClosing = false
+  #checkAt = 0
   #exitBy: number | undefined
   #cancelIdle: (() => void) | undefined
 
@@ -70,6 +77,7 @@ export class SharedSession {
     this.#nodes = new Nodes(settings, { steers: owner.sockets, log })
     this.session = new Session(settings, this.#nodes, opened, leadership => { this.#deliver(leadership) })
     this.session.grants.lingers = claim => void this.#release(claim, false)
+    this.session.denied = () => void this.#endForbiddenCalls()
     this.#isStopped = !opened.memberId // a node before 0.6 may report elections only with keepalives
     onAbort(this.session.ended, () => { queueMicrotask(() => { this.stop() }) })
     this.#stopWhenIdle()
@@ -148,6 +156,20 @@ export class SharedSession {
   async resign(nodes: Nodes, request: Resignation, giveUp: AbortSignal): Promise<number> {
     const send = (body: Resignation): Promise<{ revision: number }> => this.command(nodes, 'resign', body, giveUp)
     return (await send(request).catch((error: unknown) => send(withoutUnstarted(request, error)))).revision
+  }
+
+  // Nodes renew the session again once it has released the scopes whose grants were removed.
+  async #endForbiddenCalls(): Promise<void> {
+    if (now() < this.#checkAt) return
+    this.#checkAt = Infinity
+    await Promise.all([...this.#slots.values()].map(async slot => {
+      const nodes = new Nodes(this.settings, { uses: this.owner.sockets })
+      const error = await nodes.call({ path: checkGrant, body: slot.wish, expect: ['denied'] }).catch((refusal: unknown) => refusal)
+      if (!isRefused(error, 'denied')) return
+      slot.leadership?.stop(error.message)
+      slot.endWait(error)
+    }))
+    this.#checkAt = now() + checkAgain
   }
 
   #stopWhenIdle(): void {

@@ -1,5 +1,6 @@
 import type { Agent } from 'node:https'
 import type { Socket } from 'node:net'
+import { Contact } from './overtime.js'
 import { Throttle } from './throttle.js'
 import { now } from './time.js'
 
@@ -8,6 +9,7 @@ export class Sockets {
   /** The index of the node that has most recently taken over. */
   preferred: number | undefined
   readonly throttle = new Throttle()
+  readonly contact = new Contact()
   readonly #agents = new Map<string, Agent>()
   readonly #idleSince = new WeakMap<Socket, number>()
 

@@ -4,14 +4,13 @@ import { GaveUp, messageOf, NotRecorded, Unavailable } from './errors.js'
 import type { Key } from './key.js'
 import type { LeadOptions } from './options.js'
 import { failureOf } from './outcome.js'
+import { lateBy, overtime, sendsWithin, silence } from './overtime.js'
 import { checkScopeId, standFor, type OneScope, type Stand } from './scope.js'
 import type { Settings } from './settings.js'
 import { closable } from './testing.js'
 import { after, checkDuration, now, onAbort, settled, sleep } from './time.js'
 
 const tryWithin = 5000 // for the one try of a call whose timeout is 0
-const lateBy = 250 // how long a call waits for a pending request after its timeout or cancellation
-const releaseWithin = 5000
 const delaysExit = 2000 // for the pending request of a call whose work never began
 
 /** One call of lead, once or oncePer, as its caller sees it. It only says whether it wants the scope, and its contender does the rest. */
@@ -20,6 +19,7 @@ export class Turn implements Wish {
   readonly stand: Stand
   readonly waits: boolean
   readonly #over = new AbortController()
+  readonly #late = new AbortController()
   readonly #left = new AbortController()
   readonly #timeout: number
 
@@ -35,12 +35,17 @@ export class Turn implements Wish {
     return this.#over.signal
   }
 
+  get late(): AbortSignal {
+    return this.#late.signal
+  }
+
   get left(): AbortSignal {
     return this.#left.signal
   }
 
   endWait(error: unknown): void {
     this.#left.abort(error)
+    this.#late.abort(error)
     this.#over.abort(error)
   }
 
@@ -55,25 +60,35 @@ export class Turn implements Wish {
       const result = await working.then((): Result => ({ succeeded: true }), failureOf)
       forget()
       const finishing = contender.finish(key && { ...begun.leadership.claim, ...result })
-      await (key && result.succeeded ? this.#confirm(finishing) : this.#awaitRelease(settled(finishing), signal, deadline))
+      await (key && result.succeeded ? this.#confirm(finishing) : this.#awaitRelease(contender, settled(finishing), signal, deadline))
       return working
     })
   }
 
   async #acquire(contender: Contender, signal: AbortSignal, deadline: number): Promise<Begun> {
-    const timedOut = (): GaveUp => new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, contender.why].filter(Boolean).join(': '))
+    const timedOut = (): GaveUp =>
+      new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, contender.why].filter(Boolean).join(': '))
+    const firstAnswerBy = now() + silence, limit = deadline + (this.options.timeout === 0 ? 0 : overtime)
+    const least = (): number => Math.max(deadline + contender.patience, firstAnswerBy)
+    const timeOut = async (): Promise<void> => {
+      const decided = settled(acquiring)
+      this.#over.abort('timeout')
+      cancels.push(after(Math.min(sendsWithin, limit - deadline), () => { this.#late.abort('timeout') }))
+      await contender.outwait(least(), limit, decided, this.left)
+      if (!decided.aborted) this.endWait(timedOut())
+    }
     const cancels = [
-      after(this.#timeout, () => { this.#over.abort('timeout') }),
-      after(this.#timeout + lateBy, () => { this.endWait(timedOut()) }),
+      after(this.#timeout, () => void timeOut()),
       onAbort(signal, () => { this.endWait(new GaveUp(`gave up on ${this.scope}: the signal was aborted`, { cause: signal.reason })) }),
     ]
     const acquiring = contender.acquire().catch((error: unknown) => { this.endWait(error instanceof Unavailable ? timedOut() : error) })
     const begun = await Promise.race([acquiring, new Promise<undefined>(resolve => onAbort(this.left, () => { resolve(undefined) }))])
     for (const cancel of cancels) cancel()
     if (begun && !this.left.aborted) return begun
-    const done = settled(acquiring.then(() => contender.finish()))
+    const done = settled(acquiring.then(() => contender.finish())), leftAt = now()
     void closable(undefined, () => sleep(delaysExit, done))
-    await sleep(Math.min(lateBy, deadline + lateBy - now()), done)
+    await contender.outwait(Math.min(leftAt + contender.patience, least()), Math.min(leftAt + overtime, limit), done, signal)
+    if (signal.aborted) await sleep(Math.min(leftAt, deadline) + lateBy - now(), done)
     throw this.left.reason
   }
 
@@ -84,10 +99,10 @@ export class Turn implements Wish {
     })
   }
 
-  async #awaitRelease(done: AbortSignal, signal: AbortSignal, deadline: number): Promise<void> {
-    const end = now() + Math.min(Math.max(this.settings.ttl, 1000), releaseWithin)
-    await sleep(Math.min(end - lateBy, deadline) - now(), done, signal)
-    await sleep(lateBy, done)
+  async #awaitRelease(contender: Contender, done: AbortSignal, signal: AbortSignal, deadline: number): Promise<void> {
+    const end = now() + Math.min(Math.max(this.settings.ttl, 1000), overtime)
+    await contender.outwait(Math.min(end, Math.max(now() + contender.patience, deadline + lateBy)), now() + overtime, done, signal)
+    if (signal.aborted) await sleep(lateBy, done)
     if (!done.aborted) void closable(undefined, () => sleep(end - now(), done))
   }
 }

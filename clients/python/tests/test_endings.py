@@ -77,7 +77,7 @@ class EndingsTest(SharingCase):
             return await send()
 
         self.addCleanup(answers.set)
-        self.enterContext(mock.patch("leadership._call._RELEASE_WITHIN", 10 * PATIENCE))
+        self.enterContext(mock.patch("leadership._call.OVERTIME", 10 * PATIENCE))
         with self.lock("/warm"), intercepting(hang):
             began = time.monotonic()
             self.lock(stop=self.stop)(self.stop.set)()

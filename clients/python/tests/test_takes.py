@@ -33,7 +33,7 @@ class TakeTest(ClusterCase):
         self.assertEqual(acts, [])
 
     def test_a_run_that_begins_just_after_the_timeout_is_kept(self) -> None:
-        self.enterContext(mock.patch("leadership._call._LATE_BY", PATIENCE))
+        self.enterContext(mock.patch("leadership._call.SILENCE", PATIENCE))
 
         def check(attempts: int | None, timeout: float) -> None:
             begun: list[Json] = []

@@ -15,12 +15,12 @@ from ._key import Key
 from ._monitor import Monitor
 from ._native import deliver
 from ._options import Json, LeadOptions, Scope, scope_list, seconds
+from ._overtime import LATE_BY, OVERTIME, SENDS_WITHIN, SILENCE
 from ._pool import pool_for
 from ._state import Tenure
 
 _TRY_WITHIN = 5  # seconds for the one try of a call whose timeout is 0
-_LATE_BY = 0.25  # seconds that a call waits for a pending request after its timeout or cancellation
-_RELEASE_WITHIN, _RECORD_WITHIN = 5, 60  # seconds
+_RECORD_WITHIN = 60  # seconds
 _DELAYS_EXIT = 2  # seconds, for the pending request of a call whose work never began
 
 
@@ -32,7 +32,9 @@ class Call(Holder):
         self.scope, self.waits = scopes[0].id, options.get("wait", True) and timeout != 0
         self._raises_busy = not options.get("wait", True)
         self.deadline = math.inf if timeout is None else _clock.now() + (seconds("timeout", timeout) or _TRY_WITHIN)
-        self.leave_by = self.deadline + _LATE_BY
+        self._first_answer_by = _clock.now() + SILENCE
+        self._limit_at = self.deadline + (OVERTIME if timeout else 0)  # the end of its overtime
+        self.send_by = min(self.deadline + SENDS_WITHIN, self._limit_at)
         identity = identify(scopes, options, is_job=is_job)
         self.pool = pool_for(identity)
         super().__init__(identity.ttl, options, Monitor(self.pool.lock, self.pool.gate))  # keepalives skip the gate
@@ -50,6 +52,8 @@ class Call(Holder):
 
         # The loop sets these.
         self.permit: Json | None = None  # the answer that lets the work start under its fenceToken
+        self.patience = LATE_BY  # for the first answer in overtime
+        self.has_given_up = False  # by itself, so it was not cancelled
         self.obstacle: Callable[[], str] = str
         self.objection = "no node answered in time"  # why the result is not recorded; empty once it is
         self.record_within: float = _RECORD_WITHIN
@@ -63,7 +67,7 @@ class Call(Holder):
             return self.tenure
         if error := self.error:
             raise self.gave_up(str(error)) if isinstance(error, Busy) and not self._raises_busy else error
-        if self.state.stopping or now >= self.leave_by:
+        if self.state.stopping or self.has_given_up or now >= self.due():
             cause, obstacle = "the timeout has passed" if now >= self.deadline else "the call was stopped", self.obstacle()
             raise self.gave_up(f"{cause}, and {obstacle}" if obstacle else cause)
         return None
@@ -71,26 +75,43 @@ class Call(Holder):
     def gave_up(self, cause: str) -> GaveUp:
         return GaveUp(f"gave up waiting for {self.scope}: {cause}")
 
-    def leave(self, error: BaseException | None) -> float:
-        """Tell the loop that has_left is set, and return until when the caller waits for the release."""
+    def due(self) -> float:
+        """Return when the caller stops waiting, for the scope or for its release, unless the registry answers again."""
+        return self.pool.contact.extend(self._least(), self._limit_at)
+
+    def _least(self) -> float:
+        return self._return_by if self._return_by < math.inf else max(self.deadline + self.patience, self._first_answer_by)
+
+    def leave(self, error: BaseException | None) -> None:
+        """Tell the loop that has_left is set, and decide how long the caller waits for the release."""
         with self.monitor.lock:
             now = self.now()
+            # Before the work, any other exception comes from a signal handler.
+            expected = isinstance(error, Exception | None) if self.has_begun else isinstance(error, GaveUp) or error is self.error
             if self.result and self.result["succeeded"]:
-                self._return_by = now + self.record_within
-            elif not self.has_begun:
-                self._return_by = min(now + _LATE_BY, self.leave_by)
-            elif self.state.stopping or not isinstance(error, Exception | None):
-                self._return_by = now + _LATE_BY
+                self._return_by, self._limit_at = now + self.record_within, now
+            elif self._is_cancelled() or not expected:
+                self._return_by, self._limit_at = min(now + LATE_BY, math.inf if self.has_begun else self.due()), now
+            elif self.has_begun:
+                least = max(now + self.patience, self.deadline + LATE_BY)
+                self._return_by, self._limit_at = min(now + min(max(self.ttl, 1), OVERTIME), least), now + OVERTIME
             else:
-                self._return_by = min(now + min(max(self.ttl, 1), _RELEASE_WITHIN), max(now + _LATE_BY, self.leave_by))
+                self._return_by, self._limit_at = min(now + self.patience, self._least()), min(now + OVERTIME, self._limit_at)
             self.tick(now)
         self.log_losses()
-        return self._return_by
+
+    def _is_cancelled(self) -> bool:
+        """An error such as Busy stops the call too, but leaves time for the release."""
+        return self.state.stopping and (self.has_begun or not self.error or bool(self._stop and self._stop.is_set()))
 
     def may_return(self) -> bool:
         now = self.now()
-        is_cancelled = self.state.stopping and not (self.result and self.result["succeeded"])
-        return self.is_done or now >= self._return_by or (is_cancelled and now >= self._left_at + _LATE_BY)
+        is_cancelled = self._is_cancelled() and not (self.result and self.result["succeeded"])
+        return self.is_done or now >= self.due() or (is_cancelled and now >= self._left_at + LATE_BY)
+
+    def needs_contact(self, now: float) -> bool:
+        """Report whether the caller is in overtime, or nearly so."""
+        return (self.has_left or not self.tenure) and self._least() - 0.8 * LATE_BY <= now < min(self.due(), self._limit_at)
 
     def is_closed(self) -> bool:
         return self.is_done or (not self.has_begun and _clock.now() >= self._left_at + _DELAYS_EXIT)

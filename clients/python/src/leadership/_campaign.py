@@ -211,8 +211,12 @@ class Campaign(Holder):
             if refusal.code not in SESSION_IS_OVER:
                 self.stop(refusal)
 
+    def _survives(self, refusal: Refused) -> bool:
+        """Report whether the session goes on after a refused keepalive. The caller holds the lock."""
+        return False
+
     def _pause(self, session: Session, until: float) -> None:
-        self.monitor.wait(lambda: session.ended or _clock.now() >= until, until)
+        self.monitor.wait(lambda: session.ended or _clock.now() >= until, lambda: until)
 
     def _renew(self, session: Session, views: Nodes) -> None:
         def failed(error: Exception) -> None:
@@ -230,6 +234,7 @@ class Campaign(Holder):
             tick=self._tick_every,
             views=views,
             failed=failed,
+            survives=self._survives,
         )
         self._renewal.start()
 

@@ -11,7 +11,7 @@ from ._loop import Condition, until
 from ._nodes import Command, Unavailable
 from ._options import Json
 from ._pool import Offer
-from ._shared_session import UNSTARTED, Slot, SharedSession
+from ._shared_session import UNSTARTED, SharedSession, Slot
 from ._state import Session
 
 TAKE = "/control/jobs/take"
@@ -61,7 +61,7 @@ class Claim:
     def _occupy(self, shared: SharedSession, scope: str, taken: Json | None = None) -> Slot:
         call = self._call
         own = call.state.session = Session(shared.id, 0, shared.state.session.interval)
-        slot = self.slot = Slot(call, shared, scope, self._size, own)
+        slot = self.slot = Slot(call, shared, scope, call.stand, self._size, own)
         if taken:
             slot.fence, slot.has_run = taken["fenceToken"], bool(call.key)
             own.cursor = max(taken["revision"], taken["session"]["revision"])

@@ -15,8 +15,9 @@ import types
 import urllib.parse
 from collections.abc import Hashable
 
-from . import _tls
+from . import _clock, _tls
 from ._options import ClusterOptions, Json, Path
+from ._overtime import Contact
 from ._resolver import look_up
 from ._secrets import masked
 
@@ -34,6 +35,7 @@ class Cluster:
             self._bearer, found = _TokenFile(token_file), {**found, "cert": None, "key": None}
         elif "token_file" in found and not (self._bearer or "cert" in options):
             self._bearer = _TokenFile(found["token_file"])
+        self.contact = Contact()
         self.accepted = False  # a node has accepted the credential
         self._ca: Path | None = options.get("ca") or found.get("ca")
         self._cert: Path | None = options.get("cert") or found.get("cert")
@@ -64,7 +66,9 @@ class Cluster:
         """Return a connection to a node, and the socket that the caller must close."""
         (host, port), tls = self.addresses[index], self.tls()
         connection = http.client.HTTPSConnection(host, port, context=tls)
-        plain, connection.sock = _tls.connect(host, port, timeout, tls)
+        began = _clock.now()
+        plain, connection.sock = _tls.connect(host, port, timeout, tls, lambda: self.contact.connected(began))
+        self.contact.connected(began)
         return plain, connection
 
     def headers(self) -> dict[str, str]:

@@ -21,6 +21,7 @@ from ._loop import Condition, until
 from ._native import deliver
 from ._nodes import Overloaded, Unavailable, log
 from ._options import Json
+from ._overtime import patience_after
 from ._pool import Pool
 from ._shared_session import UNSTARTED, Slot
 
@@ -43,6 +44,7 @@ class Contender:
         self._obstacle = self._told = ""
         self._report_at = math.inf
         self._watches_key = self._has_asked = False
+        self._has_waited = False  # its first try is over
 
     def start(self) -> None:
         """This is the only method that the caller's thread runs."""
@@ -58,6 +60,8 @@ class Contender:
         """Log each obstacle of a job that lasts."""
         call = self.call
         call.tick(now)
+        if call.needs_contact(now):
+            self._pool.follow_contact(now)
         if call.key and now >= self._report_at and not (call.tenure or self._is_unwanted()):
             self._report_at, obstacle = now + _REPORT_EVERY, self._obstacle or "no answer has come yet"
             if obstacle != self._told:
@@ -69,6 +73,13 @@ class Contender:
 
     def _is_over(self) -> bool:
         return self._is_unwanted() or (self.call.deadline < math.inf and _clock.now() >= self.call.deadline)
+
+    def _is_late(self) -> bool:
+        return self._is_unwanted() or (self.call.send_by < math.inf and _clock.now() >= self.call.send_by)
+
+    def _is_spent(self) -> bool:
+        """Report whether the call must ask for the scope no more. Its first try may outlast the timeout."""
+        return self._is_over() if self._has_waited else self._is_late()
 
     def _has_turn(self) -> bool:
         return self._lines.first(self.call.scope) is self
@@ -91,10 +102,11 @@ class Contender:
     async def _acquire(self) -> None:
         """Return when the caller has its leadership or has given up, or raise the reason not to wait."""
         call, step = self.call, "take"
-        if call.key and call.key.period_start:
-            await until(self._is_over, _clock.now() + call.key.period_start.timestamp() - time.time())
+        if call.key and call.key.period_start and (early := call.key.period_start.timestamp() - time.time()) > 0:
+            self._has_waited = True
+            await until(self._is_over, _clock.now() + early)
         self._report_at = _clock.now() + _REPORT_EVERY
-        while not (call.tenure or self._is_over()):
+        while not (call.tenure or self._is_spent()):
             before, again = (step, self._obstacle), _clock.now() + _POLL_EVERY
             try:
                 step = await {"take": self._take, "watch": self._watch, "campaign": self._campaign}[step]()
@@ -105,34 +117,37 @@ class Contender:
                     again += _RETRY_AFTER
             if call.tenure:
                 return
-            if not self._is_over():
+            self._has_waited |= (step, self._obstacle) == before or before[0] != "take" or step == "watch"
+            if not self._is_spent():
                 await self._claim.release()
             if (step, self._obstacle) == before:
                 await until(self._is_over, again)
-        call.stop()
+        call.has_given_up = True
+        self.wake()
 
     def _note(self, obstacle: Json | None, *, stops: bool) -> None:
         """Remember why the call waits, and raise that if it must not wait."""
         call, kind = self.call, (obstacle or {}).get("kind", "led")
         self._obstacle = obstacle["detail"] if obstacle else "another process leads it" if stops else _VACANT
+        self._has_waited |= bool(obstacle)
         if not call.waits and (stops or kind == "limited"):
             raise Busy(f"{call.scope} is busy: {self._obstacle}") if kind == "led" else call.gave_up(self._obstacle)
 
     async def _ask(self, wait: float) -> Json:
         """Send TakeRun, which only watches if wait is positive."""
-        call, link = self.call, self._link
+        call, link, sent = self.call, self._link, _clock.now()
         work: Json = call.key.fields | call.times if call.key else {"scope": call.scope, "lock": True}
         request = {**work, **call.terms, "callId": self._id, "stand": call.stand, "shareSession": True}
         request |= self._claim.session_fields(work.get("since") or 1)
 
         async def send(request: Json) -> Json:
             if not wait:
-                return await self._claim.take(request, self._is_unwanted)
+                return await self._claim.take(request, self._is_late)
             return await link.send(TAKE, {**request, "requestId": secrets.token_hex(16), "wait": f"{wait}s"}, self._is_over, wait)
 
-        answer = await self._pool.old_nodes.take(request, send, lambda: _old_nodes.ask_key(link, call.key, wait, self._is_over))
+        answer = await self._pool.old_nodes.take(request, send, lambda: _old_nodes.ask_key(link, call.key, wait, self._is_spent))
         if not self._has_asked:
-            self._has_asked = True
+            self._has_asked, call.patience = True, patience_after(_clock.now() - sent)
             self._lines.wake_after(call.scope, self)
         if answer["next"] != "run" and answer.get("fenceToken") and call.key:  # an earlier attempt began a run, which has ended
             await self._claim.report(answer["fenceToken"], UNSTARTED)
@@ -150,13 +165,17 @@ class Contender:
         answer = await self._ask(0)
         if not (slot := self._claim.slot):
             return str(answer["next"])
-        self._obstacle, own = "its lease is not confirmed yet", slot.session
-        await until(lambda: own.ended or (own.has_view and own.until) or self._is_unwanted())
+        self._obstacle = "its lease is not confirmed yet"
+        await self._await_lease(slot)
         if not await self._hand_over(slot, answer) and not self._is_unwanted():
             slot.shared.stop()
             await self._claim.release()
             await until(slot.shared.is_closed, _clock.now() + _RETRY_AFTER)  # unless other calls still use it
         return "take"
+
+    async def _await_lease(self, slot: Slot) -> None:
+        own = slot.session
+        await until(lambda: own.ended or (own.has_view and own.until) or self._is_unwanted())
 
     async def _await_turn(self) -> bool:
         """Return false if a job should watch its key, because another call of this process keeps the turn."""
@@ -166,6 +185,7 @@ class Contender:
             await self._wait_for(self._has_turn)
         while (ahead := lines.first(call.scope)) and ahead is not self:
             self._obstacle = self._obstacle or "another call of this process is ahead in line"
+            self._has_waited = True
             patience = _WATCH_AFTER if call.waits or ahead.call.has_left else 0
             await until(lambda: self._has_turn() or self._is_over(), min(_clock.now() + patience, call.deadline))
             if self._is_over() or (lines.first(call.scope) is ahead and not ahead.call.has_left):
@@ -192,7 +212,9 @@ class Contender:
             self._pool.loop.spawn(lambda: self._watch_key(key), call.monitor)
         try:
             await self._wait_for(self._has_turn)
-            await claim.stand(slot := await claim.join(call.scope, self._is_over), self._is_over)
+            await claim.stand(slot := await claim.join(call.scope, self._is_spent), self._is_spent)
+            if not self._has_waited:  # only a view shows whether the first try has won
+                await self._await_lease(slot)
             await self._wait_for(lambda: slot.session.ended or (slot.fence and slot.session.until))
         except Busy:
             if key:  # the other leader may have completed it

@@ -36,10 +36,10 @@ class Monitor:
             for wake in self.wakers:
                 wake()
 
-    def wait(self, poll: Callable[[], T | None], due: float = math.inf) -> T:
+    def wait(self, poll: Callable[[], T | None], next_due: Callable[[], float] = lambda: math.inf) -> T:
         """Call poll under the lock after every notification, and return its first true result.
 
-        The caller must not hold the lock. poll is also called at the time due.
+        The caller must not hold the lock. poll is also called at the time that next_due returns.
         """
         changed = _native.new_lock()
 
@@ -55,6 +55,7 @@ class Monitor:
                         return result
                     changed.acquire(blocking=False)
                     self.wakers.add(wake)
+                    due = next_due()
                 if _native.in_greenlet():
                     while (changed.locked() and _clock.now() < due) or os.getpid() != self._pid:  # a greenlet survives a fork
                         _native.nap()
@@ -66,7 +67,7 @@ class Monitor:
                 with self.lock:
                     self.wakers.discard(wake)
 
-    async def wait_async(self, poll: Callable[[], T | None], due: float = math.inf) -> T:
+    async def wait_async(self, poll: Callable[[], T | None], next_due: Callable[[], float] = lambda: math.inf) -> T:
         """Like wait. There is no await between the last poll and the return, so a cancellation cannot lose a result."""
         changed = asyncio.Event()
         wake = in_this_loop(changed.set)
@@ -77,6 +78,7 @@ class Monitor:
                         return result
                     changed.clear()
                     self.wakers.add(wake)
+                    due = next_due()
                 timer = None if due == math.inf else asyncio.get_running_loop().call_later(_time_until(due), changed.set)
                 try:
                     await changed.wait()

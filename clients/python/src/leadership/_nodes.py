@@ -184,6 +184,7 @@ class Failover:
         self._rejected = False
         if not isinstance(self._cluster, Store) and path != "/healthz":
             self._cluster.accepted = True
+            self._cluster.contact.heard()
 
     def _error_of(self, response: http.client.HTTPResponse) -> Exception:
         try:

@@ -1,7 +1,9 @@
 """The loop, sessions and connections that the jobs and locks of one process share. One lock protects all pools and calls."""
 
+import contextlib
 import dataclasses
 import json
+import math
 import os
 import secrets
 import threading
@@ -9,17 +11,21 @@ from collections.abc import Hashable
 from typing import Protocol
 
 from . import _clock, _native
+from ._errors import Refused
 from ._identity import Identity
 from ._link import Link
-from ._loop import Condition, Loop
-from ._nodes import Connections
+from ._loop import Condition, Loop, until
+from ._monitor import Monitor
+from ._nodes import Connections, Unavailable
 from ._old_nodes import OldNodes
 from ._options import Json
+from ._overtime import LATE_BY
 from ._safe_ttl import warn_of_short_ttl
 from ._shared_session import KEEP_IDLE, SharedSession
 from ._store import Store
 from ._throttle import Throttle
 
+_ASK_EVERY = 0.025  # seconds
 _MAX_IDLE_POOLS = 4  # calls that each have their own labels must not use up the member's sessions
 
 
@@ -62,6 +68,7 @@ class Pool:
         self.offers: dict[str, Offer] = {}  # by scope
         self.contenders: set[_Contender] = set()
         self.used = _clock.now()
+        self.contact, self._follow_until = identity.cluster.contact, 0.0
         self.is_opening = False  # a call opens the session that the others wait for
         self.opening = secrets.token_hex(16)  # takes with the same value open one session
 
@@ -73,6 +80,20 @@ class Pool:
         """Return when to give up a clean-up. After close(), its requests would start the child process again."""
         end, closes = _clock.now() + seconds, self._process.closes
         return lambda: self._process.closes != closes or _clock.now() >= end
+
+    def follow_contact(self, now: float) -> None:
+        """Keep contact up to date for a moment. In direct mode, only the child process sees whether the store answers."""
+        if self.is_direct and not self._follow_until:
+            self.loop.spawn(self._ask_child, Monitor(self.lock))
+        self._follow_until = now + LATE_BY
+
+    async def _ask_child(self) -> None:
+        link, is_closed = self.link(warns=False), self.patience(math.inf)
+        while (asked := _clock.now()) < self._follow_until:
+            with contextlib.suppress(Unavailable, Refused):  # a program before 0.8 cannot say
+                self.contact.told((await link.get("/contact", is_closed)).get("remainingMs", 0) / 1000, asked)
+            await until(bool, _clock.now() + _ASK_EVERY)
+        self._follow_until = 0
 
     def usable(self, size: int) -> list[SharedSession]:
         return [shared for shared in self.sessions.values() if shared.has_room(size)]

@@ -5,6 +5,7 @@ import math
 from collections.abc import Callable
 
 from . import _clock, _native
+from ._errors import Refused
 from ._monitor import Monitor
 from ._nodes import Nodes, Unavailable
 from ._state import State
@@ -36,9 +37,10 @@ class Renewal:
         tick: float,
         views: Nodes,
         failed: Callable[[Exception], None],
+        survives: Callable[[Refused], bool],
     ) -> None:
         self._cluster, self._monitor, self._state, self._witness = cluster, monitor, state, witness
-        self._session, self._views, self._failed = state.session, views, failed
+        self._session, self._views, self._failed, self._survives = state.session, views, failed, survives
         self._timeout = min(ttl / 2, _ANSWER_WITHIN)
         self._interval = ttl / 5 - tick  # a wait can last one tick longer
         self._open: list[Nodes] = []  # each is in use by a thread
@@ -133,6 +135,12 @@ class Renewal:
         except Unavailable:
             with self._monitor.lock:
                 nodes.index = self._unused_node(nodes.index, nodes)
+            return False
+        except Refused as refusal:
+            with self._monitor.lock:
+                if not self._survives(refusal):
+                    raise
+            nodes.sleep(self._interval / 4)
             return False
         with self._monitor.lock:
             now = _clock.now()

@@ -26,6 +26,9 @@ UNSTARTED: Json = {"succeeded": False, "unstarted": True, "error": "the work was
 _ROOM = 16_000  # bytes; a session may have 256 selectors of 16 KiB in all
 _MAX_SPENT = 1 << 14  # scopes
 _RELEASE_AGAIN = 1  # seconds after which a view should no longer show a released leadership
+# A node checks the grant for a candidacy before its session. No session has this id, so a request changes nothing.
+_CHECK_GRANT = f"/control/sessions/{2**53 - 1}/stand"
+_CHECK_AGAIN = 0.25  # seconds
 _OUTLAST_STORE = 3600  # seconds; in direct mode, a lease does not run out while the store is down
 
 
@@ -34,12 +37,14 @@ class Slot:
     call: Holder
     shared: "SharedSession"
     scope: str  # empty if the call only reports a result
+    stand: Json
     size: int
     session: Session  # as the call sees it; its cursor is the revision from which views concern the call
     stands: bool = False
     fence: int = 0  # of the call's leadership
     has_run: bool = False  # a run may have begun under that fence
     stale_until: float | None = None  # a lease whose renewal was overdue when the call came
+    check_at: float = 0  # when its grant may be checked again
 
 
 class _Pool(Protocol):
@@ -80,6 +85,8 @@ class SharedSession(Campaign):
         self._spent: dict[str, tuple[int, float]] = {}  # by scope, the latest released fence, and when to release it again
         self._used, self._occupied = _clock.now(), 0
         self._is_retired = False
+        self._denial: Refused | None = None  # of a keepalive
+        self._denied_at = -math.inf
 
     def _start_driver(self) -> None:
         self._pool.loop.spawn(self._tend, self.monitor)
@@ -120,6 +127,25 @@ class SharedSession(Campaign):
                 return await self.command(link, verb, older, give_up)
             raise
 
+    def _survives(self, refusal: Refused) -> bool:
+        """Nodes renew the session again once it has released the scopes whose grants were removed."""
+        if refusal.code != "denied" or self.state.session.until is None or self.state.session.ended:
+            return False
+        self._denial, self._denied_at = refusal, _clock.now()
+        for slot in self._slots:
+            if self._denied_at >= slot.check_at and not slot.call.error:
+                slot.check_at = math.inf
+                self._pool.loop.spawn(functools.partial(self._end_if_forbidden, slot), slot.call.monitor)
+        return True
+
+    async def _end_if_forbidden(self, slot: Slot) -> None:
+        try:
+            await self._pool.link(warns=False).send(_CHECK_GRANT, slot.stand, lambda: slot.session.ended)
+        except (Unavailable, Refused) as error:
+            if isinstance(error, Refused) and error.code == "denied":
+                slot.call.stop(error)
+        slot.check_at = _clock.now() + _CHECK_AGAIN
+
     def _is_overdue(self, now: float) -> bool:
         return now - self.state.session.renewed_at > 1.25 * self.state.session.interval
 
@@ -129,6 +155,8 @@ class SharedSession(Campaign):
             del self._spent[next(iter(self._spent))]
 
     def _inform_all(self, now: float) -> None:
+        if self.state.session.ended and self._denied_at > self.state.session.renewed_at:
+            self.error = self.error or self._denial
         for slot in self._slots:
             self._inform(slot, now)
 

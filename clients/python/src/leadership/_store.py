@@ -15,6 +15,7 @@ from typing import cast
 from . import _child, _native
 from ._cluster import Cluster, find_file
 from ._options import ClusterOptions, seconds
+from ._overtime import Contact
 from ._secrets import masked
 from ._tls import Reader
 
@@ -43,6 +44,7 @@ class Store:
             "Leadership-Member": urllib.parse.quote(self._member, safe=""),
             "Leadership-Ttl-Ms": f"{ttl * 1000:.0f}",
         }
+        self.contact = Contact(is_direct=True)
         self._registry = _registry_of(options)
         self.key: Hashable = (self._registry, *self._headers.values())  # equal if connections can be shared
         if re.match("[^:]*memory://", url, re.I) and _warned_of_memory.acquire(blocking=False):

@@ -34,5 +34,5 @@ def _stop_calls() -> None:
         for holder in (holders := open_holders()):
             holder.stop()
         for holder in holders:
-            holder.monitor.wait(lambda: holder.is_closed() or _clock.now() >= deadline, deadline)  # noqa: B023
+            holder.monitor.wait(lambda: holder.is_closed() or _clock.now() >= deadline, lambda: deadline)  # noqa: B023
     close_pools()

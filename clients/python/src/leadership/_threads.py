@@ -139,7 +139,7 @@ def _leading(scope: str | Scope, options: LeadOptions, statements: list[Callable
         call.is_forsaken = lambda: not statements[0]()
     try:
         Contender(call).start()
-        lease = Lease(call, call.monitor.wait(call.poll, call.leave_by))
+        lease = Lease(call, call.monitor.wait(call.poll, call.due))
         call.has_begun = True
         yield lease
     finally:
@@ -187,7 +187,7 @@ def _run_job(job: Job, work: Callable[[Lease], T]) -> Outcome[T]:
     with contextlib.suppress(AlreadyDone), job.confirming():
         try:
             Contender(job).start()
-            tenure = job.monitor.wait(job.poll, job.leave_by)
+            tenure = job.monitor.wait(job.poll, job.due)
             with job.recording(tenure):
                 lease = Lease(job, tenure, job)
                 job.has_begun = True
@@ -200,7 +200,8 @@ def _run_job(job: Job, work: Callable[[Lease], T]) -> Outcome[T]:
 
 def _leave(call: Call) -> None:
     if not (call.forked or in_background()):  # the garbage collector can end a block in any thread
-        call.monitor.wait(call.may_return, call.leave(sys.exception()))
+        call.leave(sys.exception())
+        call.monitor.wait(call.may_return, call.due)
 
 
 def _serve_in_thread(campaign: Campaign, tenure: Tenure, serve: Callable[[Tenure], None]) -> None:

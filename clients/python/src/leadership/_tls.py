@@ -14,16 +14,21 @@ T = TypeVar("T")
 _CHUNK = 1 << 16  # bytes
 
 
-def connect(host: str, port: int, timeout: float, context: ssl.SSLContext) -> tuple[_socket.socket, socket.socket]:
-    """Return the socket that the caller must close, and the encrypted stream for http.client."""
+def connect(
+    host: str, port: int, timeout: float, context: ssl.SSLContext, reached: Callable[[], None]
+) -> tuple[_socket.socket, socket.socket]:
+    """Return the socket that the caller must close, and the encrypted stream for http.client. Call reached before TLS begins."""
     if _native.in_background() and not issubclass(socket.socket, _socket.socket):
         plain = _resolver.connect(host, port, timeout, _socket.socket)
         try:
+            reached()
             return plain, cast(socket.socket, _Stream(plain, context, host))
         except BaseException:
             plain.close()
             raise
-    secure = context.wrap_socket(_resolver.connect(host, port, timeout, socket.socket), server_hostname=host)
+    connected = _resolver.connect(host, port, timeout, socket.socket)
+    reached()
+    secure = context.wrap_socket(connected, server_hostname=host)
     return secure, secure
 
 

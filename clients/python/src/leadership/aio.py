@@ -95,7 +95,7 @@ async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncItera
     call = Call(scope, options)
     try:
         Contender(call).start()
-        tenure = await call.monitor.wait_async(call.poll, call.leave_by)
+        tenure = await call.monitor.wait_async(call.poll, call.due)
         async with _cancelling(call, tenure):
             call.has_begun = True
             yield Lease(call, tenure)
@@ -145,7 +145,7 @@ async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T
     with contextlib.suppress(AlreadyDone), job.confirming():
         try:
             Contender(job).start()
-            tenure = await job.monitor.wait_async(job.poll, job.leave_by)
+            tenure = await job.monitor.wait_async(job.poll, job.due)
             with job.recording(tenure):
                 async with _cancelling(job, tenure):
                     lease = Lease(job, tenure, job)
@@ -159,7 +159,8 @@ async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T
 
 async def _leave(call: Call) -> None:
     if not (call.forked or isinstance(sys.exception(), GeneratorExit)):  # a coroutine that is being closed cannot wait
-        await call.monitor.wait_async(call.may_return, call.leave(sys.exception()))
+        call.leave(sys.exception())
+        await call.monitor.wait_async(call.may_return, call.due)
 
 
 async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
