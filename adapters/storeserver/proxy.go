@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,6 +24,7 @@ type Proxy struct {
 	target                string
 	refuse, swallow, hold bool
 	links                 map[*link]bool
+	roundTrip             time.Duration
 	lost, held            int64
 }
 
@@ -65,6 +67,9 @@ func (p *Proxy) change(f func()) {
 
 // SetTarget forwards new connections to another server.
 func (p *Proxy) SetTarget(target string) { p.change(func() { p.target = target }) }
+
+// Delay adds a steady time to each round trip of new connections. It does not delay the TCP handshake.
+func (p *Proxy) Delay(roundTrip time.Duration) { p.change(func() { p.roundTrip = roundTrip }) }
 
 // Refuse resets every new connection as soon as it is made.
 func (p *Proxy) Refuse(on bool) { p.change(func() { p.refuse = on }) }
@@ -163,9 +168,9 @@ func (p *Proxy) serve(client *net.TCPConn) {
 // forward carries one direction until its sender is done. A client that hung up is deaf: what it
 // asked still arrives, the answers do not.
 func (p *Proxy) forward(l *link, from, to *net.TCPConn, answers bool) {
-	data := make([]byte, 32<<10)
+	data, source := make([]byte, 32<<10), p.delayed(from)
 	for {
-		n, err := from.Read(data)
+		n, err := source.Read(data)
 		if n > 0 && p.passes(l, n, answers) {
 			_, _ = to.Write(data[:n]) // a server that is gone has cut the link
 		}
@@ -178,6 +183,39 @@ func (p *Proxy) forward(l *link, from, to *net.TCPConn, answers bool) {
 		_ = to.CloseWrite() // an end of stream; an error means that it is gone anyway
 		return
 	}
+}
+
+// delayed returns a reader that is half a round trip behind source. The caller must read it until it fails.
+func (p *Proxy) delayed(source io.Reader) io.Reader {
+	var delay time.Duration
+	if p.change(func() { delay = p.roundTrip / 2 }); delay == 0 {
+		return source
+	}
+	type packet struct {
+		data []byte
+		err  error
+		due  time.Time
+	}
+	inFlight := make(chan packet, 1024)
+	p.wait.Go(func() {
+		defer close(inFlight)
+		for data := make([]byte, 32<<10); ; {
+			n, err := source.Read(data)
+			if inFlight <- (packet{slices.Clone(data[:n]), err, time.Now().Add(delay)}); err != nil {
+				return
+			}
+		}
+	})
+	late, arrivals := io.Pipe()
+	p.wait.Go(func() {
+		for each := range inFlight {
+			<-time.After(time.Until(each.due))
+			if _, _ = arrivals.Write(each.data); each.err != nil { // the reader is never closed
+				arrivals.CloseWithError(each.err)
+			}
+		}
+	})
+	return late
 }
 
 // passes waits while everything is held; false: the bytes are lost.

@@ -117,12 +117,17 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait, Command: command,
 		Durable: direct && r.Key != "" && r.Work == forever, Signalled: at("cancelled") != judge.Never && (command || r.Style == "signal"),
 		Called: at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
-		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
+		RoundTrip: r.player.roundTrip,
+		Exited:    judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
 	}
 	deadline := called.Add(seconds(r.Timeout))
 	// --timeout limits only the wait. The start of the command may be as late as a return.
-	met := command && c.Began < clock.At(deadline)+time.Second/2
+	met := command && c.Began < clock.At(deadline)+c.Overtime()
 	if r.Timeout > 0 && deadline.Before(time.Now()) && !met {
+		c.TimedOut = c.Due == judge.Never && r.player.language != goSDK // the end of a context is a cancellation
+		if start := min(seconds(r.Timeout), time.Second); r.Exit && c.RoundTrip > 0 {
+			c.SlowStart = max(start-(clock.At(called.Add(start))-c.Called), 0)
+		}
 		c.Due = min(c.Due, clock.At(deadline))
 	}
 	if command || r.Exit || r.Style == "fork" {

@@ -4,6 +4,7 @@ package compat_test
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -30,6 +31,7 @@ type order struct {
 	Attempts int
 	NoWait   bool
 	Timeout  float64
+	TTL      float64
 	Cancel   float64 // the call is cancelled after this time
 	Work     float64 // how long the function takes
 	Fail     bool    // the function fails
@@ -44,6 +46,8 @@ type player struct {
 	language   language
 	newMachine bool
 	input      io.Writer
+	env        []string
+	roundTrip  time.Duration
 
 	// The trial's mutex guards these.
 	processes []*spawn.Process
@@ -80,7 +84,7 @@ func (s *source) playerCommands(t *testing.T) map[language][]string {
 // newPlayer starts a player. On a new machine it has its own host name and boot id, and its children end with it.
 func (r *trial) newPlayer(l language, newMachine bool) *player {
 	a := &player{trial: r, name: fmt.Sprint(strings.TrimSuffix(string(l), "-package"), "-", len(r.players)), language: l, newMachine: newMachine}
-	r.players = append(r.players, a)
+	r.players, a.env, a.roundTrip = append(r.players, a), r.env, r.roundTrip
 	must(r.t, os.WriteFile(filepath.Join(r.dir, a.name+".boot"), []byte(rand.Text()), 0o600))
 	if l != meshRun {
 		cmd := a.command()
@@ -154,6 +158,9 @@ func (a *player) follow(output *os.File) {
 
 // do makes the player perform the orders one after another. It does not wait, and returns the record of the first.
 func (a *player) do(orders ...order) *record {
+	for i := range orders {
+		orders[i].TTL = cmp.Or(orders[i].TTL, a.ttl)
+	}
 	first := a.register(a, orders)
 	if a.language != meshRun {
 		must(a.t, json.NewEncoder(a.input).Encode(orders))
@@ -173,6 +180,9 @@ func (a *player) runCommand(o order) {
 	if o.Key != "" {
 		args = append(args, "--once", o.Key)
 	}
+	if o.TTL > 0 {
+		args = append(args, fmt.Sprint("--ttl=", seconds(o.TTL)))
+	}
 	if o.Attempts > 0 {
 		args = append(args, fmt.Sprint("--attempts=", o.Attempts))
 	}
@@ -191,7 +201,7 @@ func (a *player) runCommand(o order) {
 	}
 	a.follow(output)
 	<-p.Done()
-	outcome, known := map[int]string{0: judge.Ran, 80: judge.Exhausted}[p.State().ExitCode()]
+	outcome, known := map[int]string{0: judge.Ran, 69: judge.Unavailable, 80: judge.Exhausted}[p.State().ExitCode()]
 	if !known {
 		outcome = p.State().String()
 	}

@@ -34,8 +34,8 @@ const onCluster storeserver.Kind = "cluster"
 var faultRegistries = []storeserver.Kind{storeserver.Postgres, storeserver.Redis, onCluster, storeserver.Etcd}
 
 // TestFaults runs the locks and jobs of every client under faults, and applies the rules of package judge. A seed's
-// last digit chooses one of the [troubles], and 40 seeds in a row combine each with each registry. A seed fixes the
-// calls and faults, but not how the processes interleave.
+// last digit chooses one of the [troubles], and 40 seeds in a row combine each with each registry. The seeds from
+// [firstFarSeed] on play [trial.distance] instead. A seed fixes the calls and faults, but not how the processes interleave.
 func TestFaults(t *testing.T) {
 	if *faultSeeds == "" {
 		t.Skip("needs -seeds; the CI step faults passes them")
@@ -52,6 +52,9 @@ func TestFaults(t *testing.T) {
 	for _, seed := range parseSeeds(t, *faultSeeds) {
 		round, n := seed/len(troubles), seed%len(troubles)
 		trouble, kind := troubles[n], faultRegistries[(round+n)%len(faultRegistries)]
+		if seed >= firstFarSeed {
+			trouble, kind = farTrouble(seed - firstFarSeed)
+		}
 		t.Run(fmt.Sprintf("%d-%s-%s", seed, trouble.name, kind), func(t *testing.T) {
 			t.Parallel()
 			r := &trial{source: s, commands: commands, group: newGroup(t), Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
@@ -88,6 +91,9 @@ type trial struct {
 	server     *storeserver.Server  // nil on a cluster
 	proxies    []*storeserver.Proxy // between the players and the registry
 	env        []string             // of the players
+	nearEnv    []string             // the same without the proxies
+	roundTrip  time.Duration        // of the players that start next
+	ttl        float64              // of the orders that follow
 	players    []*player
 	background sync.WaitGroup
 }
@@ -107,6 +113,7 @@ func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, settings stri
 		r.omnirelay(r.source, "mesh", "scopes", "declare", "unused") // creates the registry
 		// The packages prefer a cluster file to this variable, so the players pass it on as an option.
 		r.env = append(r.environment(), "OMNIRELAY_STORE="+strings.Replace(r.store, r.server.Address(), proxy(r.server.Address()), 1))
+		r.nearEnv = append(r.environment(), "OMNIRELAY_STORE="+r.store)
 		return
 	}
 	r.cluster = newCluster(t, 3, localcluster.Settings{Leadership: settings})
@@ -117,6 +124,9 @@ func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, settings stri
 	}
 	must(t, os.WriteFile(path, localcluster.Encode(file), 0o600))
 	r.env = append(r.environment(), client.ClusterVariable+"="+path, "OMNIRELAY_STORE=")
+	near := filepath.Join(r.dir, "near.json")
+	must(t, os.WriteFile(near, localcluster.Encode(r.local.File()), 0o600))
+	r.nearEnv = append(r.environment(), client.ClusterVariable+"="+near, "OMNIRELAY_STORE=")
 }
 
 func (r *trial) addServers() {

@@ -13,12 +13,14 @@ import (
 	"github.com/omnirelay/leadership/tests/compat/judge"
 )
 
-// troubles are the scripts of TestFaults. They assert nothing: the judge applies the same rules to all of them.
-var troubles = []struct {
+// A trouble is a script of TestFaults. It asserts nothing: the judge applies the same rules to all of them.
+type trouble struct {
 	name     string
 	play     func(*trial)
 	settings string // of a cluster
-}{
+}
+
+var troubles = []trouble{
 	{name: "exits", play: (*trial).exits},
 	{name: "failover", play: (*trial).failover},
 	{name: "cancellations", play: (*trial).cancellations},

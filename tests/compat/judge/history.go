@@ -32,6 +32,9 @@ type Call struct {
 	Durable   bool          // its lease outlasts every outage of the test
 	Command   bool          // its function is a process, which can be stopped before its first instruction
 	Signalled bool          // a signal cancels it, which can strike just before the function's first instruction
+	TimedOut  bool          // Due is a timeout that ends only its wait, and not a cancellation
+	RoundTrip time.Duration // to the registry, if that is far away
+	SlowStart time.Duration // how much time the machine lost while a new process may not have started its timer
 	Stalled   time.Duration // how much time the machine lost in the last second of the call
 
 	Called   Time
@@ -48,11 +51,12 @@ type Call struct {
 
 // Results of a function, and outcomes of a call.
 const (
-	Succeeded = "succeeded"
-	Stopped   = "stopped"   // the client told the function to stop
-	Ran       = "ran"       // omnirelay run also reports a skipped key in this way
-	Skipped   = "skipped"   // the key had succeeded
-	Exhausted = "exhausted" // the key had no attempts left
+	Succeeded   = "succeeded"
+	Stopped     = "stopped"     // the client told the function to stop
+	Ran         = "ran"         // omnirelay run also reports a skipped key in this way
+	Skipped     = "skipped"     // the key had succeeded
+	Exhausted   = "exhausted"   // the key had no attempts left
+	Unavailable = "unavailable" // omnirelay run has timed out, and knows of no other leader
 )
 
 // A Key is the registry's record of a job's key.
@@ -91,6 +95,12 @@ func (h History) life(c Call) span { return span{c.Called, min(c.Returned, c.Kil
 
 // wait is the part of a call's life before its function.
 func (h History) wait(c Call) span { return span{c.Called, min(c.Began, h.life(c).to)} }
+
+// Overtime returns by how much a call may outlast its timeout while the registry is healthy.
+func (c Call) Overtime() time.Duration { return min(prompt+c.travel(), overtime+jitter) }
+
+// travel is how much the distance may add to a call.
+func (c Call) travel() time.Duration { return maxTrips * c.RoundTrip }
 
 func (c Call) String() string {
 	text := fmt.Sprintf("call %d of %s, scope %s, key %q:", c.ID, c.Process, c.Scope, c.Key)

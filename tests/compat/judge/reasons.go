@@ -50,7 +50,7 @@ func (h History) faults(c Call, kinds ...Kind) (spans []span) {
 func (h History) abandoned(c Call) (spans []span) {
 	for _, o := range h.rivals(c) {
 		gone := min(o.Killed, o.Exited)
-		cutOff := touches(h.life(o), h.faults(o, Down, Silent)) || o.Due <= o.Returned && o.Stalled > jitter
+		cutOff := touches(h.life(o), h.faults(o, Down, Silent)) || o.Due <= o.Returned && o.stalledAtEnd()
 		if gone != Never && gone < o.Returned+soon && (gone == o.Killed || cutOff) {
 			spans = append(spans, span{h.life(o).to, max(gone, c.Called) + recovery})
 		}
@@ -63,6 +63,37 @@ func (h History) obstacles(c Call) []span {
 	return append(h.faults(c, Down, Silent, Overload, Cordon, Drain), h.abandoned(c)...)
 }
 
+// returnBy returns when a call must have stopped waiting for the registry, if its time was up at due.
+func (h History) returnBy(c Call, due Time) Time {
+	if !c.TimedOut {
+		return due + prompt
+	}
+	due += c.SlowStart
+	by := due + c.Overtime()
+	if touches(span{due, due + prompt}, h.faults(c, Down, Silent)) { // a registry that recovers may be slow
+		by = due + overtime + jitter
+	}
+	for _, f := range h.Faults {
+		if noticed := max(due, f.From) + prompt; (f.Kind == Down || f.Kind == Silent) && noticed <= f.To {
+			by = min(by, noticed)
+		}
+	}
+	return by
+}
+
+// hadAnswers reports whether a call has timed out on a far registry, which neither a fault nor the machine made look silent.
+func (h History) hadAnswers(c Call) bool {
+	return c.TimedOut && c.RoundTrip > 0 && c.Returned != Never && !c.stalledAtEnd() && !touches(h.life(c), h.obstacles(c))
+}
+
+// stalledAtEnd reports whether the machine may have used up the time for which an ending call waits for an answer.
+func (c Call) stalledAtEnd() bool {
+	if c.TimedOut && c.RoundTrip > 0 {
+		return c.RoundTrip+c.Stalled > silence
+	}
+	return c.Stalled > jitter
+}
+
 // stoppedAtStart reports whether a command may have been started, but lost its lease before it could say so.
 func (h History) stoppedAtStart(c Call) bool {
 	return c.Command && touches(h.life(c), h.faults(c, Drain, Overload))
@@ -70,12 +101,13 @@ func (h History) stoppedAtStart(c Call) bool {
 
 func touches(s span, others []span) bool { return slices.ContainsFunc(others, s.overlaps) }
 
-// unexplained returns the length of the first part of a wait that has no obstacle and is too long, or 0.
-func unexplained(wait span, obstacles []span) time.Duration {
+// unexplained returns the length of the first part of a call's wait that has no obstacle and is too long, or 0.
+func (h History) unexplained(c Call, obstacles []span) time.Duration {
+	wait := h.wait(c)
 	slices.SortFunc(obstacles, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	free, allowed := wait.from, soon
 	for _, o := range append(obstacles, span{Never, Never}) {
-		if gap := min(o.from, wait.to) - free; gap > allowed {
+		if gap := min(o.from, wait.to) - free; gap > allowed+c.travel() {
 			return gap
 		}
 		if o.to > free {

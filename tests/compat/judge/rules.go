@@ -9,10 +9,13 @@ import (
 
 const (
 	prompt   = 500 * time.Millisecond // to return after a deadline or a cancellation
+	overtime = 5 * time.Second        // to return after a timeout, while the registry keeps answering
+	silence  = 350 * time.Millisecond // a registry that answers within this time keeps answering
 	soon     = 2 * time.Second        // to get a free scope, which may include starting a child process and connecting
 	polling  = 4 * time.Second        // the longest pause of a caller that has had to wait
 	recovery = 8 * time.Second        // for an ordinary lease to expire, or elections to resume after an outage
 	jitter   = 100 * time.Millisecond // between a program's report and the event itself
+	maxTrips = 20                     // round trips to connect and to get a free scope
 	maxTurns = 8                      // how many later calls may overtake a call
 )
 
@@ -22,10 +25,11 @@ type Rule string
 // The four rules.
 const (
 	// Prompt means that a call returns within half a second of its deadline or cancellation, unless its function is
-	// running or its success is being recorded. A call that must not wait returns soon, unless there is an outage.
+	// running or its success is being recorded. A timeout that ends only the wait may be outlasted by 5 s while a far or
+	// recovering registry keeps answering. A call that must not wait returns soon, unless there is an outage.
 	Prompt Rule = "prompt"
 	// Free means that a scope is free soon after its calls have ended and the registry can be reached. An ended
-	// process that held nothing delays nobody, and keeps nobody out.
+	// process that held nothing delays nobody, and keeps nobody out. A far registry is not taken for a dead one.
 	Free Rule = "free"
 	// Counted means that attempts equal calls of the function, unless the process died or lost the registry in
 	// between. They never exceed their limit, and a key is done only if its function has succeeded.
@@ -49,7 +53,7 @@ var checks = []struct {
 	check func(History, Call) string
 }{
 	{Prompt, History.late}, {Prompt, History.waitedUnasked},
-	{Free, History.delayed}, {Free, History.keptOut},
+	{Free, History.delayed}, {Free, History.keptOut}, {Free, History.gaveUpTrying}, {Free, History.blamedRegistry},
 	{Counted, History.miscounted}, {Counted, History.falselyDone},
 	{Isolated, History.disturbed}, {Isolated, History.starved},
 }
@@ -67,18 +71,18 @@ func (h History) Findings() (all []Finding) {
 }
 
 func (h History) late(c Call) string {
-	delay := h.wait(c).to - c.Due
+	delay := h.wait(c).to - h.returnBy(c, c.Due)
 	if recording := c.Key != "" && c.Result == Succeeded; !recording {
-		delay = max(delay, h.life(c).to-max(c.Due, c.Ended))
+		delay = max(delay, h.life(c).to-h.returnBy(c, max(c.Due, c.Ended)))
 	}
-	return problemIf(delay > prompt, "%.1f s late", delay.Seconds())
+	return problemIf(delay > 0, "%.2f s too late", delay.Seconds())
 }
 
 func (h History) waitedUnasked(c Call) string {
 	if !c.NoWait {
 		return ""
 	}
-	wait := unexplained(h.wait(c), append(h.faults(c, Down, Silent), h.abandoned(c)...))
+	wait := h.unexplained(c, append(h.faults(c, Down, Silent), h.abandoned(c)...))
 	return problemIf(wait > 0, "waited %.1f s although it must not wait", wait.Seconds())
 }
 
@@ -89,7 +93,7 @@ func (h History) delayed(c Call) string {
 			obstacles = append(obstacles, span{o.Began, min(o.Ended, h.life(o).to)})
 		}
 	}
-	wait := unexplained(h.wait(c), obstacles)
+	wait := h.unexplained(c, obstacles)
 	return problemIf(wait > 0, "waited %.1f s for a free scope", wait.Seconds())
 }
 
@@ -105,6 +109,16 @@ func (h History) keptOut(c Call) string {
 		}
 	}
 	return problemIf(!touches(h.life(c), reasons) && !h.stoppedAtStart(c), "turned away without a reason")
+}
+
+func (h History) gaveUpTrying(c Call) string {
+	first := !slices.ContainsFunc(h.rivals(c), func(o Call) bool { return o.Called < c.Returned })
+	return problemIf(c.Began == Never && first && h.hadAnswers(c), "gave up its first try for a free scope")
+}
+
+func (h History) blamedRegistry(c Call) string {
+	led := slices.ContainsFunc(h.rivals(c), func(o Call) bool { return o.Began < c.Called && o.Ended > c.Returned })
+	return problemIf(c.Outcome == Unavailable && led && h.hadAnswers(c), "blamed the registry, although another call led")
 }
 
 // miscounted judges a key once, at its first call.
@@ -141,7 +155,7 @@ func (h History) doubtfulAttempts(c Call) (n int) {
 			n++
 		}
 	}
-	unanswered := c.Stalled > jitter || touches(wait, h.faults(c, Down, Silent))
+	unanswered := c.stalledAtEnd() || touches(wait, h.faults(c, Down, Silent))
 	if c.Began == Never && (c.Returned == Never || c.Due <= c.Returned && (c.Signalled || unanswered)) {
 		n++
 	}

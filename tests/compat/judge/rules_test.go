@@ -30,13 +30,19 @@ func fault(kind Kind, from, to Time) edit {
 	return func(h *History, _, _ *Call) { h.Faults = append(h.Faults, Fault{Kind: kind, From: from, To: to}) }
 }
 
+func both(first, second edit) edit {
+	return func(h *History, other, c *Call) { first(h, other, c); second(h, other, c) }
+}
+
+func timesOutFarAway(_ *History, _, c *Call) { c.TimedOut, c.RoundTrip = true, 3*s/10 }
+
 // Each case breaks one rule. Each of its excuses makes the history correct, and none of its pretexts does.
 var cases = []struct {
 	want              string
 	breach            edit
 	excuses, pretexts []edit
 }{{
-	want:   "[prompt] 0.6 s late",
+	want:   "[prompt] 0.10 s too late",
 	breach: func(_ *History, _, c *Call) { c.givesUp(21*s, 21*s+6*s/10) },
 	excuses: []edit{
 		func(_ *History, _, c *Call) { c.Returned = 21*s + s/2 },
@@ -44,7 +50,32 @@ var cases = []struct {
 	},
 	pretexts: []edit{fault(Silent, 0, 30*s)},
 }, {
-	want: "[prompt] 8.0 s late",
+	want:    "[prompt] 2.50 s too late",
+	breach:  func(_ *History, other, c *Call) { other.runs(0, 30*s, Succeeded); c.givesUp(21*s, 24*s) },
+	excuses: []edit{timesOutFarAway, both(timesOutFarAway, fault(Silent, 24*s-s/4, 30*s))},
+	pretexts: []edit{
+		func(_ *History, _, c *Call) { c.TimedOut = true },
+		func(_ *History, _, c *Call) { c.RoundTrip = s / 4 },
+		both(timesOutFarAway, fault(Silent, 20*s, 30*s)),
+	},
+}, {
+	want:   "[prompt] 0.90 s too late",
+	breach: both(timesOutFarAway, func(_ *History, other, c *Call) { other.runs(0, 30*s, Succeeded); c.givesUp(21*s, 27*s) }),
+}, {
+	want:   "[free] gave up its first try",
+	breach: both(timesOutFarAway, func(_ *History, _, c *Call) { c.Scope = "y"; c.givesUp(21*s, 21*s) }),
+	excuses: []edit{
+		fault(Silent, 20*s, 30*s), func(_ *History, _, c *Call) { c.TimedOut = false }, func(_ *History, _, c *Call) { c.Stalled = s / 10 },
+	},
+}, {
+	want: "[free] blamed the registry",
+	breach: both(timesOutFarAway, func(_ *History, other, c *Call) {
+		other.runs(0, 30*s, Succeeded)
+		c.Due, c.Returned, c.Outcome = 21*s, 21*s, Unavailable
+	}),
+	excuses: []edit{fault(Silent, 20*s, 30*s), func(_ *History, other, _ *Call) { other.runs(0, 21*s, Succeeded) }},
+}, {
+	want: "[prompt] 7.50 s too late",
 	breach: func(h *History, _, c *Call) {
 		h.isJob(c, "failed", 1)
 		c.runs(20*s, 22*s, "failed")

@@ -22,10 +22,10 @@ import (
 )
 
 type order struct {
-	ID, Attempts          int
-	Scope, Key            string
-	Timeout, Cancel, Work float64
-	NoWait, Fail, Exit    bool
+	ID, Attempts               int
+	Scope, Key                 string
+	Timeout, TTL, Cancel, Work float64
+	NoWait, Fail, Exit         bool
 }
 
 type function = func(context.Context, client.Token) error
@@ -82,7 +82,7 @@ func (o order) perform() {
 
 func (o order) call(ctx context.Context) (ran bool, err error) {
 	if shared == nil {
-		if shared, err = open(ctx); err != nil {
+		if shared, err = open(ctx, seconds(o.TTL)); err != nil {
 			return false, err
 		}
 	}
@@ -109,8 +109,8 @@ func (o order) work(ctx context.Context, _ client.Token) error {
 	return nil
 }
 
-func open(ctx context.Context) (*client.Client, error) {
-	url, options := os.Getenv("OMNIRELAY_STORE"), client.Options{MemberID: "caller"}
+func open(ctx context.Context, ttl time.Duration) (*client.Client, error) {
+	url, options := os.Getenv("OMNIRELAY_STORE"), client.Options{MemberID: "caller", TTL: ttl}
 	switch scheme, _, _ := strings.Cut(url, ":"); scheme {
 	case "":
 		return client.New(options)

@@ -15,6 +15,7 @@ async function work(order, lease) {
 
 async function call(order, signal) {
   const options = { signal, store: process.env.OMNIRELAY_STORE || undefined, member: 'caller', wait: !order.NoWait, timeout: Math.ceil(order.Timeout * 1000) || undefined }
+  if (order.TTL) options.ttl = order.TTL * 1000
   const run = lease => work(order, lease)
   if (!order.Key) return leadership.lead(order.Scope, run, options).then(() => 'ran')
   const { ran } = await leadership.once(order.Scope, order.Key, run, { ...options, attempts: order.Attempts || undefined })

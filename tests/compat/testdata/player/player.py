@@ -19,7 +19,7 @@ def report(order, event):
 
 
 def options(order):
-    optional = {"store": os.environ.get("OMNIRELAY_STORE"), "timeout": order.Timeout, "attempts": order.Attempts}
+    optional = {"store": os.environ.get("OMNIRELAY_STORE"), "timeout": order.Timeout, "ttl": order.TTL, "attempts": order.Attempts}
     return {"member": "caller", "wait": not order.NoWait} | {name: value for name, value in optional.items() if value}
 
 
