@@ -12,7 +12,7 @@ import (
 // A machine that is gone is noticed by the kernel: the options that make it so are set.
 func TestConnectionsNoticeThatTheOtherIsGone(t *testing.T) {
 	server := startServer(t)
-	conn, err := dialer(nil)(t.Context(), "tcp", server.Address())
+	conn, err := dialer(nil, nil)(t.Context(), "tcp", server.Address())
 	if err != nil {
 		t.Fatal(err)
 	}
