@@ -23,8 +23,8 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // process. Other processes forward it once through base, or through [http.DefaultTransport] if base is nil. They use
 // TLS if the request arrived over TLS, and answer 502 if forwarding fails, or 503 if the shard is cordoned.
 //
-// The request that next sees has the same host, URL, headers, body and trailers whichever process was called. RemoteAddr, TLS
-// and hop-by-hop headers describe the last connection. A hop therefore puts the caller's address in X-Forwarded-For, unless the
+// The request that next sees has the same host, URL, headers, body and trailers whichever process was called. RemoteAddr, TLS,
+// Proto, the framing of the body and hop-by-hop headers describe the last connection. A hop therefore puts the caller's address in X-Forwarded-For, unless the
 // request already has that header, X-Forwarded-Host, X-Forwarded-Proto or Forwarded. Any caller can send those, so trust them
 // only behind an ingress that sets them.
 //

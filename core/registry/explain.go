@@ -47,6 +47,8 @@ type Explanation struct {
 	Candidates []Candidate
 	// Stays is what keeps the rebalancer from moving the scope; empty if nothing does.
 	Stays Obstacle
+	// OpenFailed means that a worker has failed to open the shard, and none has opened it since.
+	OpenFailed bool
 }
 
 // Candidate is a session that leads a scope or campaigns for it.
@@ -78,6 +80,7 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 	} else if e.Stays == "" && g.keepsLoading(sc) {
 		e.Stays = ObstacleLoading
 	}
+	e.OpenFailed = sc.OpenFailed
 	ranked, excluded := g.rankAll(sc, wallNs)
 	reference := slices.IndexFunc(ranked, func(c candidate) bool { return c.session == sc.leader })
 	for _, c := range ranked {
@@ -151,7 +154,7 @@ func (g *Registry) obstacleOf(s *session, sc *scope) Obstacle {
 		return ""
 	case sc.cordoned:
 		return ObstacleScopeCordoned
-	case sc.rests(s), sc.AwaitsRetry && sc.ResignedBy == s.Id:
+	case sc.rests(s), sc.AwaitsRetry && !g.full(s, sc):
 		return ObstacleBackingOff
 	case g.exceedsCapacity(s, sc, 1):
 		return ObstacleAtCapacity

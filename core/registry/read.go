@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -144,7 +143,7 @@ func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
 			return Vacancy{Reason: VacantUnresponsive}
 		}
 		if sc.AwaitsRetry && g.canBeLed(sc, nobody) {
-			return Vacancy{Reason: VacantRests, MemberID: cmp.Or(g.sessions[core.SessionID(sc.ResignedBy)], among[0].stands[0].session).MemberId}
+			return Vacancy{Reason: VacantRests, MemberID: among[0].stands[0].session.MemberId}
 		}
 		if g.pooled(sc) && g.canBeLed(sc, nobody) {
 			return Vacancy{Reason: VacantStarting}

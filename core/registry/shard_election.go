@@ -79,12 +79,19 @@ func (g *Registry) dropsSuccessor(s *session, sc *scope, asked *logpb.Ask) bool 
 	return p.Drops(p.worker(s))
 }
 
+// heirsOf returns the pool of a led shard. The ballot for successors outlasts commands, so it cannot keep a roster.
+func (g *Registry) heirsOf(sc *scope, wallNs int64, except exclusion) *pool {
+	p := g.poolOf(sc, wallNs, &roster{}, except)
+	p.Shard.CanWait = g.draining(sc.leader) && !g.drainsAtOnce(sc.leader) && !sc.Leaving
+	return p
+}
+
 // bestHeir returns the session outside except that should take a led scope over, or nil.
 func (b *ballot) bestHeir(sc *scope, except exclusion) *session {
 	if !b.g.byPolicy(sc) {
 		return b.best(sc, except).session
 	}
-	p := b.g.poolOf(sc, b.wallNs, &roster{}, except) // this ballot outlasts commands, so it must not keep a roster
+	p := b.g.heirsOf(sc, b.wallNs, except)
 	s := b.best(sc, except.or(p.skips)).session
 	if instead := p.relief(b, s); instead != nil {
 		return b.best(sc, instead).session
@@ -121,10 +128,10 @@ func (g *Registry) shutdownWaits(sc *scope) bool {
 	return s != nil && g.worker(s, sc, g.entry.WallNs).HoldsUpShutdown()
 }
 
-// drainsInSteps reports whether a drain must name its successor, so that the shard counts towards that session's first step.
+// drainsInSteps reports whether a drain must name its successor.
 func (g *Registry) drainsInSteps(s *session, sc *scope, ask *logpb.Ask) bool {
 	if !g.follows(placementPolicy) {
 		return ask.Reason == core.AskDrain && g.admit(s, sc, g.entry.WallNs).standing == untried
 	}
-	return ask.Reason == core.AskDrain && g.pooled(sc) && g.worker(s, sc, g.entry.WallNs).OnTrial()
+	return ask.Reason == core.AskDrain && g.pooled(sc) && g.heirsOf(sc, g.entry.WallNs, sc.noHeir).DrainNames(g.worker(s, sc, g.entry.WallNs))
 }

@@ -157,3 +157,14 @@ func TestARepairedServiceStartsInSteps(t *testing.T) {
 	s.workers("b", "")
 	s.wantShares("b:8")
 }
+
+func TestADrainGivesNothingToHungWorkersEvenIfTheyAreMany(t *testing.T) {
+	s := withShards(t, 24)
+	ids := s.workers("abcd", "")
+	s.serve(70, ids[3])
+	before := s.g.sessions[2].shards + s.g.sessions[5].shards
+	s.ok("cordon w process=a drain=1")
+	if s.serve(2, ids[3]); s.g.sessions[5].shards != before {
+		t.Errorf("the healthy worker has %d shards, want %d", s.g.sessions[5].shards, before)
+	}
+}

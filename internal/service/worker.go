@@ -42,6 +42,9 @@ func addAdmission(p *controlpb.Process, g *registry.Registry, scopes []string) {
 }
 
 func (e *explanation) notOpen() string {
+	if e.contest.OpenFailed && !e.status.Led {
+		return "The last try to open the shard failed; the log of its previous leader has the error."
+	}
 	if !e.status.Opening {
 		return ""
 	}

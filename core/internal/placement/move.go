@@ -62,6 +62,12 @@ func (w *Worker) HoldsUpDrain() bool {
 	return w.HoldsUpShutdown() || room <= 0 && (w.OnTrial() || w.PauseLeft() > 0)
 }
 
+// DrainNames reports whether a drain must name its successor. The shard then counts towards that worker's first step, and no
+// election gives it to a worker that has had its first step.
+func (p *Pool) DrainNames(w *Worker) bool {
+	return w.OnTrial() || p.Shard.CanWait && !p.fewAreOnTrial()
+}
+
 // HoldsUpShutdown reports whether a process that stops keeps a shard until its best successor has prepared for others.
 func (w *Worker) HoldsUpShutdown() bool { return w.RoomToPrepare() <= 0 }
 

@@ -6,6 +6,7 @@ package placement
 type Shard struct {
 	SetSize     int  // the shards of its set
 	Led         bool // its leader keeps it until a successor has prepared
+	CanWait     bool // its leader is drained without a deadline
 	OwnerAbsent bool // it is vacant, and its former owner is not back yet
 	ColdStart   bool // it may still wait for more candidates
 	Failed      bool // a load has failed, and none has succeeded since
@@ -72,7 +73,7 @@ func (w *Worker) standing(s Shard) standing {
 // rank orders the workers for one shard.
 type rank struct {
 	standing standing
-	occupied bool // it needs its room for its own shards, or is preparing for as many as it may
+	occupied bool // it needs its room for its own shards, or a handover would have to wait for it
 }
 
 func (r rank) before(o rank) bool {
@@ -83,7 +84,7 @@ func (p *Pool) rank(w *Worker) rank {
 	s := p.Shard
 	r := rank{w.standing(s), w.AwaitsOwn && !w.Owner || s.OwnerAbsent && w.JustResumed() || s.Led && w.HoldsUpShutdown()}
 	if s.ColdStart && r.standing >= stumbling && r.standing < broken || r.standing == unproven && !p.fewAreOnTrial() {
-		r.standing = ready
+		r.standing, r.occupied = ready, r.occupied || s.CanWait
 	}
 	return r
 }

@@ -95,7 +95,7 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 		return
 	}
 	to := s.Before.session(ask.ToSession)
-	keepsRoom := s.Before.capacity(to, had) > 0 || c.Reason == core.AskDrain && reports(to, had)
+	keepsRoom := s.Before.capacity(to, had) > 0 || c.Reason == core.AskDrain && s.Before.pooled(had) && slices.ContainsFunc(s.Before.Sessions, reportsAny)
 	s.want(ask.CorrelationId == s.command.CorrelationId && ask.Actor == s.command.Actor && ask.Why == s.command.Why &&
 		(c.ToProcess != "" || ask.ToSession == c.ToSession || keepsRoom) && ask.SinceNs == s.WallNs &&
 		ask.Named == (s.modern() && c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
