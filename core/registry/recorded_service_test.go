@@ -55,7 +55,7 @@ func recordService(t *testing.T, protocol uint32, seed uint64) recordedLog {
 		for range r.IntN(4) {
 			r.tick()
 		}
-		r.wall += anyOf[time.Duration](r, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 8, 10, 15, 30, 58, 65, anyOf[time.Duration](r, -2, -2, 250, 890)) * time.Second
+		r.wall += time.Duration(anyOf(r, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 8, 10, 15, 30, 58, 65, anyOf(r, -2, -2, 250, 890))) * time.Second
 	}
 	return r.log
 }
@@ -200,7 +200,7 @@ func (r *serviceRecorder) operate(id core.SessionID) {
 
 // tick lets a little time pass, in which the registrar plans and the workers answer.
 func (r *serviceRecorder) tick() {
-	r.wall += anyOf[time.Duration](r, 250, 500, 1000, 1000, 2000) * time.Millisecond
+	r.wall += time.Duration(anyOf(r, 250, 500, 1000, 1000, 2000)) * time.Millisecond
 	now := int64(r.wall)
 	if due, _, _ := r.g.PlanElectionsAt(0, now); len(due) > 0 {
 		c := r.parse("read")

@@ -14,7 +14,7 @@ import (
 const firstFarSeed = 1000
 
 func farTrouble(n int) (trouble, storeserver.Kind) {
-	roundTrip := []time.Duration{300, 200, 100, 20}[n/len(faultRegistries)%4] * time.Millisecond
+	roundTrip := time.Duration([]int{300, 200, 100, 20}[n/len(faultRegistries)%4]) * time.Millisecond
 	return trouble{name: fmt.Sprint("distance-", roundTrip), play: func(r *trial) { r.distance(roundTrip) }}, faultRegistries[n%len(faultRegistries)]
 }
 

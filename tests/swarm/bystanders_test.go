@@ -87,15 +87,15 @@ func (w *world) awaitLeader(scope string, limit time.Duration) (leader *tenure) 
 // another node is looked for. The rest also has to do for some 20 messages, one after another:
 // those that a usual answer takes, a handshake, and an answer.
 // A usual answer also waits for the registrar's next heartbeat, for at most TTL/10.
-func (c *clusterBackend) bearable(ttl time.Duration) time.Duration {
-	return ttl*2/5 - 20*c.Latency - min(ttl/10, core.DefaultHeartbeatInterval)
+func (b *clusterBackend) bearable(ttl time.Duration) time.Duration {
+	return ttl*2/5 - 20*b.Latency - min(ttl/10, core.DefaultHeartbeatInterval)
 }
 
 // pass lets time pass, and returns how much of it there was no registrar.
-func (c *clusterBackend) pass(d time.Duration) (without time.Duration) {
+func (b *clusterBackend) pass(d time.Duration) (without time.Duration) {
 	const step = 10 * time.Millisecond
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(step) {
-		if c.Registrar() == "" {
+		if b.Registrar() == "" {
 			without += step
 		}
 	}
