@@ -70,7 +70,11 @@ func (c *cluster) serves(route string) bool {
 	return slices.Contains(strings.Split(answer.Header.Get("Allow"), ", "), method)
 }
 
-var requiredQuery = map[string]string{"/control/explain": "?scope=global-control"}
+var requiredQuery = map[string]string{
+	"/control/explain": "?scope=global-control",
+	"/control/shards":  "?name=orders",
+	"/control/waiting": "?scope=global-control",
+}
 
 // jsonPaths returns the paths that answer a GET request with JSON about the cluster.
 func jsonPaths(api openAPI) (paths []string) {
