@@ -2,7 +2,6 @@ package shards
 
 import (
 	"errors"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -18,8 +17,8 @@ const (
 	plainHop, encodingHop = "plain", "adds-accept-encoding"
 )
 
-// ingressHeaders describe the original caller. [httputil.ReverseProxy] removes them.
-var ingressHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
+// ingressHeaders describe the original request. [httputil.ReverseProxy] removes or overwrites them.
+var ingressHeaders = []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
 // forward passes a request on to its shard's owner.
 func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
@@ -27,7 +26,7 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 		Transport: to,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL, p.Out.Trailer = requestedURL(r), r.Trailer // the trailer's values arrive after the body
-			describeCaller(p.Out.Header, r)
+			describeCaller(p)
 			p.Out.Header.Set(hopHeader, plainHop)
 			if r.Header.Get("Accept-Encoding") == "" {
 				p.Out.Header.Set(hopHeader, encodingHop)
@@ -63,16 +62,12 @@ func fitsRequestLine(path string) bool {
 	return !strings.Contains(path, " ") && !strings.HasPrefix(path, "//")
 }
 
-// describeCaller keeps what an ingress said about the caller of r. Without an ingress, it gives the caller's address.
-func describeCaller(out http.Header, r *http.Request) {
-	described := false
+// describeCaller keeps what an ingress said about a request, and appends the caller's address to X-Forwarded-For.
+func describeCaller(p *httputil.ProxyRequest) {
+	p.Out.Header["X-Forwarded-For"] = p.In.Header["X-Forwarded-For"]
+	p.SetXForwarded()
 	for _, name := range ingressHeaders {
-		if values := r.Header[name]; len(values) > 0 {
-			out[name], described = values, true
-		}
-	}
-	if address, _, err := net.SplitHostPort(r.RemoteAddr); err == nil && !described {
-		out.Set("X-Forwarded-For", address)
+		p.Out.Header[name] = p.In.Header[name]
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,13 +15,9 @@ import (
 	"github.com/omnirelay/leadership/leadershiptest"
 )
 
-// startEchoes starts the workers "owner" and "other", whose handler describes its request. The result sends raw bytes to one.
-func startEchoes(t *testing.T) (send func(worker, request string) string) {
+// startEchoes starts the workers "owner" and "other", which both serve echo. The result sends raw bytes to one.
+func startEchoes(t *testing.T, echo http.HandlerFunc) (send func(worker, request string) string) {
 	cluster := leadershiptest.Start(t, leadershiptest.Options{})
-	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		fmt.Fprintln(w, r.Method, r.Host, r.RequestURI, r.URL, r.Header, r.ContentLength, string(body), err, r.Trailer)
-	})
 	for _, name := range []string{"owner", "other"} {
 		c := cluster.Member(client.Options{MemberID: name, Address: name + ":80"})
 		set, err := shards.Open(t.Context(), c, "orders", 1)
@@ -56,14 +53,24 @@ func startEchoes(t *testing.T) (send func(worker, request string) string) {
 	}
 }
 
+// echoRequest describes a request. It lists the addresses that the request has come through, without that of the other worker.
+func echoRequest(w http.ResponseWriter, r *http.Request) {
+	peer, _, _ := net.SplitHostPort(r.RemoteAddr)
+	path := strings.TrimSuffix(strings.Join(append(r.Header["X-Forwarded-For"], peer), ", "), ", other")
+	r.Header.Del("X-Forwarded-For")
+	body, err := io.ReadAll(r.Body)
+	fmt.Fprintln(w, path, r.Method, r.Host, r.RequestURI, r.URL, r.Header, r.ContentLength, string(body), err, r.Trailer)
+}
+
 func TestTheHandlerSeesTheSameRequestThroughEveryWorker(t *testing.T) {
 	const host = " HTTP/1.1\nHost: shop.example\n"
 	const ingress = host + "X-Forwarded-For: 192.0.2.1\n"
 	virtual.Test(t, func(t *testing.T) {
-		send := startEchoes(t)
+		send := startEchoes(t, echoRequest)
 		for name, request := range map[string]string{
 			"all of an ingress's headers": "GET /" + ingress + "X-Forwarded-Proto: https\nX-Forwarded-Host: www.example\n" +
 				"X-Forwarded-Port: 443\nX-Real-Ip: 192.0.2.1\nForwarded: for=192.0.2.1;proto=https\n\n",
+			"no ingress":          "GET /" + host + "\n",
 			"two proxies":         "GET /" + ingress + "X-Forwarded-For: 192.0.2.2\nForwarded: for=a\nForwarded: for=b\n\n",
 			"only the address":    "GET /" + ingress + "\n",
 			"only the scheme":     "GET /" + host + "X-Forwarded-Proto: https\n\n",
@@ -83,12 +90,20 @@ func TestTheHandlerSeesTheSameRequestThroughEveryWorker(t *testing.T) {
 	})
 }
 
-func TestWithoutAnIngressAHopAddsOnlyTheCallersAddress(t *testing.T) {
+// A handler that trusts only its workers reads the last address, so no header of the caller may replace or suppress it.
+func TestAHopAppendsItsCallersAddress(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		send := startEchoes(t)
-		const request = "GET / HTTP/1.1\nHost: shop.example\n"
-		if got, want := send("other", request+"\n"), send("owner", request+"X-Forwarded-For: caller\n\n"); got != want {
-			t.Errorf("the handler sees\n%swant\n%s", got, want)
+		send := startEchoes(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["X-Forwarded-For"]) })
+		for headers, want := range map[string]string{
+			"":                             "[caller]",
+			"X-Forwarded-Proto: https\n":   "[caller]",
+			"Forwarded: for=192.0.2.1\n":   "[caller]",
+			"X-Forwarded-For: 192.0.2.1\n": "[192.0.2.1, caller]",
+			"X-Forwarded-For: a\nX-Forwarded-For: b\n": "[a, b, caller]",
+		} {
+			if got := send("other", "GET / HTTP/1.1\nHost: shop.example\n"+headers+"\n"); got != want {
+				t.Errorf("with %q, X-Forwarded-For is %s, want %s", headers, got, want)
+			}
 		}
 	})
 }

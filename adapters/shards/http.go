@@ -24,9 +24,9 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // TLS if the request arrived over TLS, and answer 502 if forwarding fails, or 503 if the shard is cordoned.
 //
 // The request that next sees has the same host, URL, headers, body and trailers whichever process was called. RemoteAddr, TLS,
-// Proto, the framing of the body and hop-by-hop headers describe the last connection. A hop therefore puts the caller's address in X-Forwarded-For, unless the
-// request already has that header, X-Forwarded-Host, X-Forwarded-Proto or Forwarded. Any caller can send those, so trust them
-// only behind an ingress that sets them.
+// Proto, the framing of the body and hop-by-hop headers describe the last connection. Like any proxy, a hop therefore appends its
+// caller's address to X-Forwarded-For. Any caller can send X-Forwarded-Host, X-Forwarded-Proto and Forwarded, so trust them only
+// behind an ingress that sets them.
 //
 // If key reads the body, it must put an unread copy back.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
