@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"sync"
 
 	"github.com/omnirelay/leadership/adapters/watched"
 )
@@ -31,7 +32,15 @@ func (a *asker) withToken(base http.RoundTripper) http.RoundTripper {
 	if a.token == nil {
 		return base
 	}
-	return tokenTransport{base, a.token}
+	return tokenTransport{base: base, token: a.token}
+}
+
+// notingRefusal is withToken for a command that passes answers on without reading them. It names the token's file at the first refusal.
+func (a *asker) notingRefusal(base http.RoundTripper) http.RoundTripper {
+	if a.token == nil {
+		return base
+	}
+	return tokenTransport{base, a.token, sync.OnceFunc(func() { a.note("a node refused a request; the token is from the file %s", a.tokenPath()) })}
 }
 
 // connectHTTP returns a connection to a node's URL, with the command's credential.
@@ -42,8 +51,9 @@ func (a *asker) connectHTTP(url string, config func() *tls.Config) *httpConn {
 }
 
 type tokenTransport struct {
-	base  http.RoundTripper
-	token *watched.Files[string]
+	base    http.RoundTripper
+	token   *watched.Files[string]
+	refused func() // may be nil
 }
 
 func (t tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -52,7 +62,11 @@ func (t tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+t.token.Get())
-	return t.base.RoundTrip(r)
+	response, err := t.base.RoundTrip(r)
+	if err == nil && t.refused != nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden) {
+		t.refused()
+	}
+	return response, err
 }
 
 func (t tokenTransport) CloseIdleConnections() {

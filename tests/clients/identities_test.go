@@ -3,6 +3,9 @@
 package clients_test
 
 import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -12,6 +15,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -184,7 +188,41 @@ func TestEveryClientNamesTheFileOfARefusedToken(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			check(cmd, out, err)
 		}
+		for who, text := range map[string]string{"support-bundle": bundleText(t, admin), "page": pageNotes(t, admin)} {
+			if !strings.Contains(text, "the token is from the file "+token.TokenFile) {
+				t.Errorf("%s does not name %s: %s", who, token.TokenFile, text)
+			}
+		}
 	}
+}
+
+func bundleText(t *testing.T, cluster string) string {
+	archive, err := harness.Omnirelay("support-bundle", "--cluster", cluster, "--timeout", "1m", "-").Output()
+	must(t, err)
+	unpacked, err := gzip.NewReader(bytes.NewReader(archive))
+	must(t, err)
+	text, err := io.ReadAll(unpacked)
+	must(t, err)
+	return string(text)
+}
+
+// pageNotes returns what the page command prints while it forwards one request.
+func pageNotes(t *testing.T, cluster string) string {
+	var notes strings.Builder
+	cmd := harness.Omnirelay("mesh", "page", "--cluster", cluster, "--port", "0")
+	cmd.Stderr = &notes
+	out, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	stop := func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+	t.Cleanup(stop)
+	address, err := bufio.NewReader(out).ReadString('\n')
+	must(t, err)
+	response, err := http.Get(strings.TrimSpace(address) + "/control/leaders")
+	must(t, err)
+	must(t, response.Body.Close())
+	stop()
+	return notes.String()
 }
 
 func clientOf(t *testing.T, f *client.Cluster, ttl time.Duration) *client.Client {
