@@ -174,6 +174,8 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		case s.Held:
 		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
 			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
+		case w != nil && w.heldBack == "opening" && s.Opening && s.assignee() == s.Worker: // clearing it would cancel a healthy handover
+			kept[it.number] = s.Worker
 		case w == nil, w.heldBack != "" && s.Opening: // the cluster knows best what to do about a shard that is not being opened
 		case s.Load > 0:
 			w.shards = append(w.shards, it)
