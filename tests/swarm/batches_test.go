@@ -155,7 +155,7 @@ type brittleStream struct {
 func (s brittleStream) RecvMsg(m any) error {
 	b, w := s.router, s.router.w
 	err := s.ClientStream.RecvMsg(m)
-	batch := m.(*controlpb.RouteBatch)
+	batch, _ := m.(*controlpb.RouteBatch) // the client reads a refusal into an empty message
 	if err != nil || batch.GetKind() == controlpb.RouteBatchKind_ROUTE_BATCH_KIND_UNSPECIFIED {
 		return err
 	}
