@@ -328,7 +328,7 @@ func (b *ballot) chooseExcept(sc *scope, except exclusion) choice {
 		return choice{owner, core.BasisFormerOwner, best.session}
 	}
 	// After an outage most workers are opening their own shards, and the search for a runner-up would pass over each of them.
-	if s := best.session; (b.justResumed(s) || b.g.waitedInQueue(s, sc)) && sc.ownedBy(s) && b.g.onReports(s, sc) {
+	if s := best.session; (b.justResumed(s) || b.g.waitedInQueue(s, sc)) && b.g.isFormerOwner(s, sc) && b.g.onReports(s, sc) {
 		return choice{winner: s, basis: core.BasisFormerOwner}
 	}
 	second := b.bestForFailover(slates, sc, func(s *session) bool { return s == best.session || except(s) })

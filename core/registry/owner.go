@@ -48,6 +48,11 @@ func (g *Registry) formerOwner(sc *scope) *session {
 	return nil
 }
 
+// isFormerOwner reports whether a candidate is a shard's former owner. Before protocol 9, an older session with its name counted too.
+func (g *Registry) isFormerOwner(s *session, sc *scope) bool {
+	return sc.ownedBy(s) && (!g.follows(placementPolicy) || g.formerOwner(sc) == s)
+}
+
 // missesOwner reports whether a vacant shard has a former owner that is not back yet.
 func (g *Registry) missesOwner(sc *scope) bool {
 	return sc.leader == nil && sc.FormerOwner != 0 && g.formerOwner(sc) == nil
