@@ -11,6 +11,8 @@ var regressions = []struct {
 }{
 	{LogCAS, "testdata/regressions/523.yaml", 523, "the time that a leader with a long lease had was counted against its successor"},
 	{LogRaft, "no-gossip", 19, "a keeper whose proposals the log dropped decided again at once, without end"},
+	{LogRaft, "default", 158028, "a take by a cordoned member was expected to fill a vacancy that waited for the registrar"},
+	{LogRaft, "default", 158046, "an older session with the former owner's name was recorded as that owner"},
 	{LogRaft, "everything", 826, "a member that rested from a scope was held to owe it a leader"},
 	{LogRaft, "testdata/regressions/826.yaml", 826, "a member that never ended preparing was not elected any more"},
 	{LogRaft, "testdata/regressions/4.yaml", 4, "the network lost five renewals in a row by chance, and the member was held to be untroubled"},

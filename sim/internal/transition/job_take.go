@@ -35,7 +35,8 @@ func (s *Step) take(c *logpb.Stand) {
 	during.checkElections()
 	if sc.GetLeader() != c.Session {
 		s.want(s.result.Fence == 0 && same(b.job(id), s.After.job(id)), id, "lost the election, but has a fence or a run")
-		s.want(b.delaysTakes() || s.Outcome.Unfilled || !s.fillable(during.After, sc), id, "left a scope vacant that it could lead")
+		planned := s.fillable(b, b.scope(id)) && !during.canTake(during.After.session(x.Id), sc) // it already waited for the registrar's plan
+		s.want(b.delaysTakes() || s.Outcome.Unfilled || planned || !s.fillable(during.After, sc), id, "left a scope vacant that it could lead")
 		return
 	}
 	s.promise(s.result.Fence == sc.Fence && s.result.Session == c.Session, check.TakenFenceProperty, id,
