@@ -23,7 +23,7 @@ type exemption struct {
 // live with the sentence.
 var exemptions = []exemption{
 	{
-		allowedBy: "Clocks must keep to `clockDrift`, and disks and networks must be fast and reliable enough for the TTL.",
+		allowedBy: "Clocks must keep to `clockDrift`, and CPUs, disks and networks must be fast and reliable enough for the TTL.",
 		run:       func(s *Scenario) bool { return s.Clocks.Beyond || s.SafetyOnly },
 	},
 	{
