@@ -61,6 +61,7 @@ var regressions = []struct {
 	{LogCAS, "store-quick-fail-overs", 9, "the same"},
 	{LogCAS, "store-quick-fail-overs", 11, "the same"},
 	{LogCAS, "store-quick-fail-overs", 21, "the same"},
+	{LogCAS, "default", 158145, "a replica that had missed an upgrade made an unstarted run count as an attempt"},
 	{LogCAS, "store-restarts", 4, "a lost fetch was waited for so long that a server that was back was not asked"},
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
 	{LogCAS, "testdata/regressions/3003734.yaml", 3003734, "a replica that had attested a former server last was expected to use the current one"},

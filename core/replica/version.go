@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -77,9 +79,19 @@ func (r *Replica) compatible(commands []*logpb.Command) []*logpb.Command {
 	g := r.env.Registry
 	out := make([]*logpb.Command, 0, len(commands))
 	for _, c := range commands {
+		form := g.Compatible(c)
+		if form != c && r.lagsBehind(c) {
+			continue
+		}
 		if c.Quota == nil && c.GetOpenSession().GetProcess() == "" || g.ClusterID() != "" {
-			out = append(out, g.Compatible(c))
+			out = append(out, form)
 		}
 	}
 	return out
+}
+
+// lagsBehind reports whether a command releases a leadership whose election this replica has not applied. It may then have missed
+// the activation of a protocol too, so the command waits for its next retry instead of losing fields.
+func (r *Replica) lagsBehind(c *logpb.Command) bool {
+	return slices.ContainsFunc(c.GetResign().GetGivenUp(), func(l *logpb.Leadership) bool { return l.Fence >= r.env.Registry.State().NextFence })
 }
