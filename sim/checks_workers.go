@@ -20,6 +20,8 @@ const (
 	recoversWithin = 300 * sec
 	// settledFor is how long before the end of a run the last shard must have moved.
 	settledFor = 15 * sec
+	// rescuedWithin covers the patience with a hung worker, and the moves of its shards.
+	rescuedWithin = 40 * sec
 	// tryLasts is for how long the shards that a worker is offered belong to one try.
 	tryLasts = 3 * sec
 )
@@ -40,7 +42,7 @@ type tries struct {
 	count, life int
 	beganAt     int64 // of the latest
 	preparedAt  int64 // when its latest try to prepare began
-	excused     bool  // it has hung together with over a third of the workers
+	excusedTo   int64 // until then it may keep what it got while over a third of the workers hung
 }
 
 // checkPrepare is called when a member is to prepare for a scope. A failed Prepare costs no call, so its pauses need not grow.
@@ -80,7 +82,10 @@ func (w *World) checkFirstSteps() {
 		if m.app.defect == "" || m.app.defect == keepsDying || m.app.defect == beginsToHang || !m.Up || !w.scenario.onlyReleasesFail() {
 			continue
 		}
-		if m.tries.excused = m.tries.excused || m.app.defect.hangs() && w.tooManyHang(); m.tries.excused {
+		if m.app.defect.hangs() && w.tooManyHang() {
+			m.tries.excusedTo = w.Now + int64(rescuedWithin)
+		}
+		if w.Now < m.tries.excusedTo {
 			continue
 		}
 		ref, led := &w.checks.reference, map[string]int{}

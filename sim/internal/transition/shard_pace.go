@@ -109,8 +109,8 @@ func (s *Step) mayHaveUsedLimit(id string) bool {
 	if k := s.command.GetKeeper(); k.GetKind() == logpb.KeeperDecision_KIND_NOTE {
 		held += s.After.fastShards(k.Session, id)
 	}
-	return held >= int(*s.MaxShards) ||
-		slices.ContainsFunc(slices.Concat(s.Before.Scopes, s.After.Scopes), func(sc *logpb.Scope) bool { return sc.WaitingSinceNs != 0 })
+	waiting := lists.Count(slices.Concat(s.Before.Scopes, s.After.Scopes), func(sc *logpb.Scope) bool { return sc.WaitingSinceNs != 0 })
+	return held+waiting*(1+len(s.earlier.Commands)) >= int(*s.MaxShards) // each command may have tried them
 }
 
 // fastShards counts a session's shards with fast failover, except for one.
