@@ -5800,6 +5800,8 @@ type Scope struct {
 	Retries uint32 `protobuf:"varint,23,opt,name=retries,proto3" json:"retries,omitempty"`
 	// The session that gets a vacant shard back, because it released it only for a late renewal. Since version 9.
 	ReturnsTo uint64 `protobuf:"varint,24,opt,name=returns_to,json=returnsTo,proto3" json:"returns_to,omitempty"`
+	// The latest election was such a return, and its winner has not resigned. Since version 9.
+	Returned bool `protobuf:"varint,25,opt,name=returned,proto3" json:"returned,omitempty"`
 	// Set if the id has the form lease/NAMESPACE/NAME. Since version 4.
 	Lease         *Lease `protobuf:"bytes,50,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6002,6 +6004,13 @@ func (x *Scope) GetReturnsTo() uint64 {
 		return x.ReturnsTo
 	}
 	return 0
+}
+
+func (x *Scope) GetReturned() bool {
+	if x != nil {
+		return x.Returned
+	}
+	return false
 }
 
 func (x *Scope) GetLease() *Lease {
@@ -8437,7 +8446,7 @@ const file_log_proto_rawDesc = "" +
 	"\bended_ns\x18\x02 \x01(\x03R\aendedNs\x12\x1d\n" +
 	"\n" +
 	"if_resumed\x18\x03 \x01(\rR\tifResumed\x12!\n" +
-	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xb3\a\n" +
+	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xcf\a\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -8467,7 +8476,8 @@ const file_log_proto_rawDesc = "" +
 	"\fawaits_retry\x18\x16 \x01(\bR\vawaitsRetry\x12\x18\n" +
 	"\aretries\x18\x17 \x01(\rR\aretries\x12\x1d\n" +
 	"\n" +
-	"returns_to\x18\x18 \x01(\x04R\treturnsTo\x128\n" +
+	"returns_to\x18\x18 \x01(\x04R\treturnsTo\x12\x1a\n" +
+	"\breturned\x18\x19 \x01(\bR\breturned\x128\n" +
 	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\x89\x02\n" +
 	"\bAssigned\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +

@@ -19,7 +19,7 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 		Spec: s.Spec, Term: s.Term, Leader: s.Leader, Fence: s.Fence, IssuedWallNs: s.IssuedWallNs, ResignedBy: s.ResignedBy,
 		Ask: s.Ask, VacantSinceNs: s.VacantSinceNs, Failover: s.Failover, Changed: s.Changed, Rests: s.Rests,
 		DeclaredBy: s.DeclaredBy, Hold: s.Hold, OnDemand: s.OnDemand, Abandoned: s.Abandoned, Lease: s.Lease,
-		Assigned: s.Assigned, FormerOwner: s.FormerOwner, Leaving: s.Leaving, ReturnsTo: s.ReturnsTo,
+		Assigned: s.Assigned, FormerOwner: s.FormerOwner, Leaving: s.Leaving, ReturnsTo: s.ReturnsTo, Returned: s.Returned,
 		Opening: s.Opening, OpenFailed: s.OpenFailed, WaitingSinceNs: s.WaitingSinceNs, AwaitsRetry: s.AwaitsRetry, Retries: s.Retries,
 	}
 }

@@ -493,6 +493,7 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	s := chosen.winner
 	g.edit(sc)
 	same := sc.ResignedBy == s.Id
+	leftLapsing := sc.Returned // rebalancing may take it back there
 	sc.Term++
 	sc.leader, sc.Leader = s, s.Id
 	g.led++
@@ -500,8 +501,8 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	g.state.NextFence++
 	sc.IssuedWallNs = g.entry.WallNs
 	sc.Failover = sc.Spec.Failover
-	sc.ReturnsTo = 0
-	if same {
+	sc.Returned, sc.ReturnsTo = sc.ReturnsTo == s.Id, 0
+	if same || leftLapsing {
 		sc.ResignedBy = 0
 	}
 	if len(sc.Rests) > 0 {

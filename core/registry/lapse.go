@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -26,10 +27,14 @@ func withoutLapse(c *logpb.Command) *logpb.Command {
 }
 
 // vacateLapsed vacates a scope whose leader has stopped for lack of renewals. A pooled shard returns to that session, unless it was
-// being handed over. Any other scope is placed as after a resignation. Call edit before.
+// being handed over, or keeps lapsing there. Any other scope is placed as after a resignation. Call edit before.
 func (g *Registry) vacateLapsed(sc *scope) {
+	again := sc.Returned && placement.KeepsLapsing(apart(g.entry.WallNs, sc.IssuedWallNs), !sc.Opening)
+	if again && sc.Opening && sc.leader.reports(sc) {
+		g.countFailure(sc.leader)
+	}
 	sc.countShard(-1) // the leader's counts depend on the former owner
-	if sc.Ask == nil && g.pooled(sc) {
+	if sc.Ask == nil && g.pooled(sc) && !again {
 		sc.ReturnsTo = sc.Leader
 		g.rememberOwner(sc, core.EventExpired)
 	} else {

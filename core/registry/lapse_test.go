@@ -71,7 +71,7 @@ func TestLapsedShardsReturnUnderNewFences(t *testing.T) {
 		s := serving(t)
 		want := s.shardOwners()
 		s.worker("idle", "reports=1")
-		for range 2 { // the second time, they are not open yet
+		for range 2 { // a minute apart
 			fence := s.g.state.NextFence
 			if queued {
 				s.g.mostElections = 1
@@ -87,6 +87,24 @@ func TestLapsedShardsReturnUnderNewFences(t *testing.T) {
 					t.Fatalf("{%v} is led by {%v}", sc.Scope, sc.leader.Session)
 				}
 			}
+			s.answer("opened", 2, 3)
+			s.pass(time.Minute)
+		}
+	}
+}
+
+func TestShardsLeaveAWorkerThatKeepsLapsing(t *testing.T) {
+	for _, opens := range []bool{false, true} {
+		s := serving(t)
+		if s.lapse(2); opens {
+			s.answer("opened", 2, 3)
+		} else {
+			s.pass(time.Hour)
+		}
+		s.g = restoreCopy(t, s.g)
+		s.lapse(2)
+		if s.wantShares("b:24"); (s.g.sessions[2].Failures == 0) != opens {
+			t.Errorf("it had opened its shards: %t; its session is {%v}", opens, s.g.sessions[2].Session)
 		}
 	}
 }

@@ -310,6 +310,7 @@ func (g *Registry) stepDown(sc *scope, reason string, ballot *ballot) {
 	leader := sc.leader
 	failed := g.countFailedOpen(sc)
 	sc.ResignedBy = leader.Id
+	sc.Returned = false
 	g.vacate(sc, core.EventSteppedDown, reason)
 	if failed {
 		ballot.loadFailed(leader, sc)

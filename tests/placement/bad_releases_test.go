@@ -26,7 +26,7 @@ var badReleases = []situation{
 		limits: row{stuck: 0, bad: 0, unserved: asIn07(0)}},
 	// The old workers reach their drains' deadlines before Prepare times out.
 	{name: "prepare-hangs-past-drain", shards: 64, short: true, script: badRelease(2, 4, program{load: hangs, prepares: true}),
-		limits: row{stuck: 0, bad: 0, unserved: asIn07(71)}},
+		limits: row{stuck: 0, bad: 0, unserved: 2}},
 	{name: "crash-loop-witness", shards: 64, witness: true, script: crashLoop(sameName),
 		limits: row{bad: firstStep, unserved: asIn07(12)}},
 	{name: "crash-loop-new-names", shards: 64, script: crashLoop(newNames),

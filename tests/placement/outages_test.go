@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// In these situations, the workers are sound, but their database or one shard's data is not. Up to 256 failed shards must each be
+// In these situations, the workers are sound, but their database, a link or one shard's data is not. Up to 256 failed shards must each be
 // tried again within five seconds, and more within 30 s. The column "most" has no limit while workers fail.
 var outages = []situation{
 	{name: "database-down", shards: 64, short: true, script: deathDuringOutage,
@@ -21,6 +21,11 @@ var outages = []situation{
 		limits: row{stuck: 0, even: 60}},
 	{name: "poisoned-shard", shards: 64, short: true, script: poisonedShard,
 		limits: row{retry: 5, served: 5.2, stuck: 1}},
+	// A worker that kept its 16 shards would cost 1,150 and 1,920 shard-seconds.
+	{name: "late-renewals-3s", shards: 64, script: lateRenewals(3 * time.Second),
+		limits: row{unserved: 900, even: 300}},
+	{name: "late-renewals-10s", shards: 64, script: lateRenewals(10 * time.Second),
+		limits: row{unserved: 650, even: 300}},
 }
 
 func deathDuringOutage(s *service) {

@@ -31,7 +31,7 @@ func (s *service) connect(o client.Options) (c *client.Client, disconnect func()
 		o.Labels = key.Label(o.Labels)
 	}
 	o.Endpoints, o.OnlyEndpoints = []string{"relay:1"}, true
-	o.Dial = func(string) (client.Conn, error) { return borrowedConn{relay}, nil }
+	o.Dial = func(string) (client.Conn, error) { return borrowedConn{s.linkOf(o.Process, relay)}, nil }
 	o.AfterClose = func() { relay.Close() }
 	c, err := client.New(o)
 	s.check(err)

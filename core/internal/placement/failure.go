@@ -78,3 +78,8 @@ func (p *Process) MayRestartAs(resumed bool, age time.Duration) bool { return !r
 
 // RestartedAs is like [Process.MayRestartAs] for a process with the same name, and allows for a late expiry.
 func (p *Process) RestartedAs(next *Process) bool { return !next.Resumed && next.Age < 2*p.TTL }
+
+// KeepsLapsing reports whether a late renewal is the worker's own fault, given how long ago a shard returned to it after the last one.
+func KeepsLapsing(sinceReturn time.Duration, open bool) bool {
+	return !open || sinceReturn < forgivenAfter
+}

@@ -1,6 +1,8 @@
 package transition
 
 import (
+	"time"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
@@ -19,9 +21,14 @@ func (s *Step) cutsNoWork(had *logpb.Scope) bool {
 	return s.Outcome.Commands[0].GetResign() != nil && run.GetFence() == had.Fence && (run.Unstarted || run.Result == logpb.Run_RESULT_SUCCEEDED)
 }
 
+// lapsesAgain reports whether a shard has returned after a late renewal less than a minute ago, or has not been open since.
+func (s *Step) lapsesAgain(had *logpb.Scope) bool {
+	return had.Returned && (had.Opening || time.Duration(s.WallNs-had.IssuedWallNs).Abs() < time.Minute)
+}
+
 // returnsTo returns the session that has released a pooled shard only for a late renewal, in this entry or before, or 0.
 func (s *Step) returnsTo(had *logpb.Scope) uint64 {
-	if s.command.GetResign().GetLapsed() && had.GetLeader() != 0 && had.Ask == nil && s.Before.pooled(had) {
+	if s.command.GetResign().GetLapsed() && had.GetLeader() != 0 && had.Ask == nil && s.Before.pooled(had) && !s.lapsesAgain(had) {
 		return had.Leader
 	}
 	return had.GetReturnsTo()

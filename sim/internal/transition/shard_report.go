@@ -46,12 +46,16 @@ func (s *Step) checkFailures(c *logpb.Resign) {
 }
 
 // failsAt reports whether a worker is the first that gives a shard up unopened and unasked or, in protocol 8, cannot prepare for it.
+// A late renewal counts only if it is the second in a row.
 func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 	if sc.Ask.GetPreparing() == c.Session {
 		return s.Before.RulesVersion < policyRules && slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
 	}
+	if c.Lapsed {
+		return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && sc.Returned
+	}
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || held(sc.Hold.GetReelectBefore(), s.WallNs)
-	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !asked && !c.Lapsed && (!sc.OpenFailed || s.keepsFailing(c, sc))
+	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !asked && (!sc.OpenFailed || s.keepsFailing(c, sc))
 }
 
 // keepsFailing reports whether a worker has failed before, and serves no shard of the set when it gives this one up.
