@@ -56,12 +56,13 @@ func (j *Job) finishTry(ctx context.Context, deadline time.Time, early <-chan ex
 	}
 	least, cancel := backoff.WithWakingTimeout(ctx, patience)
 	defer cancel()
-	extra, cancel := overtime.OfClient(j.Client).Extend(ctx, least, deadline.Add(overtime.Limit))
+	contact := overtime.OfClient(j.Client)
+	extra, cancel := contact.Extend(ctx, least, deadline.Add(overtime.Limit))
 	defer cancel()
 	mayWin := func() bool { return overtime.EndWait(j.Client, j.Scope.ID) && extra.Err() == nil }
-	for {
-		for mayWin() {
-			backoff.Sleep(extra, checkTry)
+	for ; ; backoff.Sleep(extra, checkTry) {
+		if mayWin() && contact.Remaining() > 0 {
+			continue
 		}
 		why := j.Client.Explain(extra, j.Scope.ID)
 		if len(early) > 0 {
@@ -69,7 +70,7 @@ func (j *Job) finishTry(ctx context.Context, deadline time.Time, early <-chan ex
 		}
 		if extra.Err() != nil {
 			return cmp.Or(known.why, why)
-		} else if !mayWin() {
+		} else if !mayWin() || why.Obstacle == client.Unreachable && contact.Remaining() == 0 {
 			return why
 		}
 	}
