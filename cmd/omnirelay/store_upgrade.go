@@ -134,12 +134,19 @@ func (a *asker) upgradeNote() []string {
 	if a.direct == nil || a.direct.Protocol() >= registry.ProtocolVersion {
 		return nil
 	}
-	lack := "shards are placed without regard to capacities, new or stopping workers, and former owners"
-	a.viewCopy(func(g *registry.Registry, _ replica.Status) {
-		if !g.KeepsLeases() {
-			lack = "a restart of the store ends every leadership and cancels running jobs"
-		}
-	})
 	return []string{fmt.Sprintf("the registry is at protocol %d, so %s. Once no program of an earlier release uses the registry, run %s",
-		a.direct.Protocol(), lack, a.hint("store", "upgrade"))}
+		a.direct.Protocol(), drawbackOf(a.direct.Protocol()), a.hint("store", "upgrade"))}
+}
+
+// drawbackOf returns the main drawback of an earlier protocol.
+func drawbackOf(protocol uint32) string {
+	switch {
+	case protocol < 6:
+		return "a restart of the store ends every leadership and cancels running jobs"
+	case protocol == 6:
+		return "shards are placed without regard to capacities, new or stopping workers, and former owners"
+	case protocol == 7:
+		return "workers get more shards even if they do not open them"
+	}
+	return "shards that load slowly can pile up on one worker"
 }
