@@ -215,7 +215,7 @@ func (s *release) work(p *proc, defect feature) {
 func (s *release) countTry(p *proc, t client.Token, defect feature) {
 	s.w.note("%s is tried with %s", p, t.Scope)
 	harmless := (defect == prepareFails || defect == prepareHangs) && t.Address != p.options().Address
-	if !harmless && s.w.now() < s.uncontained.from {
+	if !harmless {
 		s.tried[fmt.Sprint(t.Scope, t.Fence)] = true
 	}
 }
@@ -234,7 +234,7 @@ func (s *release) operate(c *client.Client, bad int) int {
 		return err
 	})
 	if hangs := s.w.has(gainedHangs) || s.w.has(prepareHangs); hangs && bad > thirdOf(fleetSize-1) {
-		s.w.with(func() { s.uncontained.from = s.w.now() }) // containing these would need OpenTimeout
+		s.w.with(func() { s.uncontained.from = s.w.now() }) // the drain leaves too few pods to skip the bad ones
 	}
 	s.w.command("drain "+healthy.name, func(ctx context.Context, id string) error {
 		_, err := placement.CordonProcess(ctx, &controlpb.CordonProcessRequest{RequestId: id, MemberId: workerID, Process: healthy.name, Drain: true})
@@ -314,9 +314,7 @@ func (s *release) whileCalling(mayFail int, f func()) {
 					answers := s.callAll(name)
 					s.w.with(func() {
 						s.calls, s.failed = s.calls+count, s.failed+answers[""]+answers[lostInFlight]
-						if !s.uncontained.meets(span{from, s.w.now()}) {
-							s.w.judgeAnswers(name, answers[""], mayFail)
-						}
+						s.w.judgeAnswers(name, answers[""], mayFail+s.stranded(name, span{from, s.w.now()}))
 					})
 				})
 			}
@@ -325,6 +323,15 @@ func (s *release) whileCalling(mayFail int, f func()) {
 	f()
 	stop()
 	rounds.Wait()
+}
+
+// stranded returns how many shards of a set may hang beyond the first steps during a round of calls. While over a third of the pods
+// hang, the transferred shard can go to one of them, and only OpenTimeout would take it back. The drain itself must wait. mu is held.
+func (s *release) stranded(set string, round span) int {
+	if set == workerID && s.uncontained.meets(round) {
+		return 1
+	}
+	return 0
 }
 
 // awaitSpread waits until every pod answers for its share of each set. Each operator's transfer may hold a shard in its place.
