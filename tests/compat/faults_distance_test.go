@@ -65,9 +65,7 @@ func (r *trial) firstCalls(near *player) {
 		}
 	}
 	stopped := order{Scope: "stopped", Key: pick(r, "", "k"), Timeout: patient, Work: patient, Cancel: 1 + r.trips(20) + r.Float64()}
-	if r.ttl == 0 { // a signal does not cut the release of a longer lease short
-		r.succeed(near, r.script(meshRun, stopped))
-	}
+	r.succeed(near, r.script(meshRun, stopped))
 }
 
 // behindLeader times out shortly before the leader resigns, so that a candidacy that was left behind is elected.

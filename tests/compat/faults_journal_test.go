@@ -117,8 +117,8 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait, Command: command,
 		Durable: direct && r.Key != "" && r.Work == forever, Signalled: at("cancelled") != judge.Never && (command || r.Style == "signal"),
 		Called: at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
-		RoundTrip: r.player.roundTrip,
-		Exited:    judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
+		RoundTrip: r.player.roundTrip, TTL: seconds(r.TTL),
+		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
 	}
 	deadline := called.Add(seconds(r.Timeout))
 	// --timeout limits only the wait. The start of the command may be as late as a return.

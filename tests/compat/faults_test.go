@@ -166,7 +166,8 @@ func (r *trial) run(play func(*trial)) {
 	keys := r.keys()
 	h := r.history(r.server != nil)
 	h.Keys, h.KeepsAttempts = keys, !r.source.hasProtocol(unstartedProtocol)
-	r.t.Logf("%d calls; the machine stalled for %.0f%% of the time", len(h.Calls), 100-100*h.End.Seconds()/time.Since(began).Seconds())
+	r.t.Logf("%d calls; the machine stalled for %.0f%% of the time; stalls at the end of a call excuse %d calls",
+		len(h.Calls), 100-100*h.End.Seconds()/time.Since(began).Seconds(), h.ExcusedByStalls())
 	r.report(h)
 }
 

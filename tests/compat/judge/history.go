@@ -35,6 +35,7 @@ type Call struct {
 	Command   bool          // its function is a process, which can be stopped before its first instruction
 	Signalled bool          // a signal cancels it, which can strike just before the function's first instruction
 	TimedOut  bool          // Due is a timeout that ends only its wait, and not a cancellation
+	TTL       time.Duration // of its lease, if the caller chose one
 	RoundTrip time.Duration // to the registry, if that is far away
 	SlowStart time.Duration // how much time the machine lost while a new process may not have started its timer
 	Stalled   time.Duration // how much time the machine lost in the last second of the call

@@ -65,6 +65,9 @@ func (h History) obstacles(c Call) []span {
 
 // returnBy returns when a call must have stopped waiting for the registry, if its time was up at due.
 func (h History) returnBy(c Call, due Time) Time {
+	if c.Command && c.Signalled && c.TTL > shortTTL {
+		return due + prompt + c.travel()
+	}
 	if !c.TimedOut {
 		return due + prompt
 	}

@@ -10,6 +10,7 @@ import (
 const (
 	prompt   = 500 * time.Millisecond // to return after a deadline or a cancellation
 	overtime = 5 * time.Second        // to return after a timeout, while the registry keeps answering
+	shortTTL = 5 * time.Second        // a command with a longer lease finishes its release even after a signal
 	silence  = 350 * time.Millisecond // a registry that answers within this time keeps answering
 	soon     = 2 * time.Second        // to get a free scope, which may include starting a child process and connecting
 	polling  = 4 * time.Second        // the longest pause of a caller that has had to wait
@@ -26,7 +27,8 @@ type Rule string
 const (
 	// Prompt means that a call returns within half a second of its deadline or cancellation, unless its function is
 	// running or its success is being recorded. A timeout that ends only the wait may be outlasted by 5 s while a far or
-	// recovering registry keeps answering. A call that must not wait returns soon, unless there is an outage.
+	// recovering registry keeps answering. A signalled command whose TTL exceeds 5 s also gets the round trips for its release.
+	// A call that must not wait returns soon, unless there is an outage.
 	Prompt Rule = "prompt"
 	// Free means that a scope is free soon after its calls have ended and the registry can be reached. An ended
 	// process that held nothing delays nobody, and keeps nobody out. A far registry is not taken for a dead one.
@@ -68,6 +70,22 @@ func (h History) Findings() (all []Finding) {
 		}
 	}
 	return all
+}
+
+// ExcusedByStalls counts the calls that break a rule only if the machine's stalls at the ends of calls are no excuse.
+func (h History) ExcusedByStalls() int {
+	strict, excused := h, map[int]bool{}
+	strict.Calls = slices.Clone(h.Calls)
+	for i := range strict.Calls {
+		strict.Calls[i].Stalled = 0
+	}
+	for _, f := range strict.Findings() {
+		excused[f.Call.ID] = true
+	}
+	for _, f := range h.Findings() {
+		delete(excused, f.Call.ID)
+	}
+	return len(excused)
 }
 
 func (h History) late(c Call) string {

@@ -36,6 +36,10 @@ func both(first, second edit) edit {
 
 func timesOutFarAway(_ *History, _, c *Call) { c.TimedOut, c.RoundTrip = true, 3*s/10 }
 
+func signalledWithLongLease(_ *History, _, c *Call) {
+	c.Command, c.Signalled, c.TTL, c.RoundTrip = true, true, 10*s, 3*s/10
+}
+
 // Each case breaks one rule. Each of its excuses makes the history correct, and none of its pretexts does.
 var cases = []struct {
 	want              string
@@ -61,6 +65,19 @@ var cases = []struct {
 }, {
 	want:   "[prompt] 0.90 s too late",
 	breach: both(timesOutFarAway, func(_ *History, other, c *Call) { other.runs(0, 30*s, Succeeded); c.givesUp(21*s, 27*s) }),
+}, {
+	want:    "[prompt] 3.50 s too late",
+	breach:  func(_ *History, _, c *Call) { c.runs(20*s, 21*s, Stopped); c.givesUp(21*s, 25*s) },
+	excuses: []edit{signalledWithLongLease},
+	pretexts: []edit{
+		both(signalledWithLongLease, func(_ *History, _, c *Call) { c.Command = false }),
+		both(signalledWithLongLease, func(_ *History, _, c *Call) { c.Signalled = false }),
+		both(signalledWithLongLease, func(_ *History, _, c *Call) { c.TTL = 5 * s }),
+		both(signalledWithLongLease, func(_ *History, _, c *Call) { c.RoundTrip = 0 }),
+	},
+}, {
+	want:   "[prompt] 0.50 s too late",
+	breach: both(signalledWithLongLease, func(_ *History, _, c *Call) { c.runs(20*s, 21*s, Stopped); c.givesUp(21*s, 28*s) }),
 }, {
 	want:   "[free] gave up its first try",
 	breach: both(timesOutFarAway, func(_ *History, _, c *Call) { c.Scope = "y"; c.givesUp(21*s, 21*s) }),
@@ -196,6 +213,22 @@ func TestEveryRuleCanFail(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyCallsThatNeedAStallCountAsExcused(t *testing.T) {
+	h := History{End: 40 * s}
+	for i, scope := range []string{"excused", "not stalled", "correct"} {
+		c := waiter(i, 20*s)
+		c.Scope, c.Stalled = scope, s/10
+		timesOutFarAway(nil, nil, &c)
+		c.givesUp(21*s, 21*s)
+		h.Calls = append(h.Calls, c)
+	}
+	h.Calls[1].Stalled = 0
+	h.Calls[2].runs(20*s, 21*s, Succeeded)
+	if got := h.ExcusedByStalls(); got != 1 {
+		t.Errorf("%d calls are excused, want 1", got)
 	}
 }
 
