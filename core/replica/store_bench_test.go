@@ -18,6 +18,7 @@ import (
 // millisecond each way.
 type benchStore struct {
 	model    *coretest.Store
+	cells    *store.Memory // replaces model in direct mode
 	identity string
 	calls    []*benchCall
 	// lose says whether a call is lost before it is executed, or its answer is.
@@ -83,6 +84,10 @@ func (s *benchStore) run(now core.Time) {
 }
 
 func (s *benchStore) execute(c *benchCall) {
+	if s.cells != nil {
+		c.answer((&store.Client{Cluster: store.DirectCluster}).Do(s.cells, c.call))
+		return
+	}
 	model, identity := s.server(c.node)
 	lostCall, lostAnswer := model == nil, false
 	if s.lose != nil && !lostCall {
