@@ -48,7 +48,7 @@ func newDuties() duties {
 // forget clears the deadlines of a term, at its beginning and at its end. One that outlived
 // the term would never be met, and the host would never sleep.
 func (d *duties) forget() {
-	d.queue = queue{at: core.Never}
+	d.queue = queue{at: core.Never, postponed: d.queue.postponed} // no entry begins a stewardship and reports it again
 	d.activateAt, d.collectAt, d.assignments.at = core.Never, core.Never, core.Never
 	d.bootstrapAt, d.formAt, d.balance.at, d.formation = core.Never, core.Never, core.Never, 0
 	d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt = core.Never, core.Never, core.Never, core.Never, core.Never

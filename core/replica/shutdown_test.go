@@ -111,5 +111,13 @@ func TestAnotherCopyContinuesAPostponedShutdownBeforeItIsSteward(t *testing.T) {
 	if s.home.replica.Status().TermOpen {
 		t.Error("the copy is already the steward")
 	}
-	s.finishes(shutdownTTL)
+	s.finishes(shutdownTTL / 2)
+}
+
+func TestTheNextStewardContinuesAPostponedShutdown(t *testing.T) {
+	s := beginShutdown(directBench(t))
+	s.members[1].member.Close()
+	s.until(time.Second, "end of the steward's session", s.members[1].member.Closed)
+	s.first.down = true
+	s.finishes(time.Second)
 }
