@@ -2482,7 +2482,9 @@ type Transfer struct {
 	// Which session of to_member; 0: its best. With it a scope can move between processes of one member.
 	ToSession uint64 `protobuf:"varint,6,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
 	// Which process of to_member, instead of to_session. Since version 5.
-	ToProcess     string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
+	ToProcess string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
+	// Refuse the move if to_session is on trial, and its first step has filled since the move was planned. Since version 9.
+	InStep        bool `protobuf:"varint,8,opt,name=in_step,json=inStep,proto3" json:"in_step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2564,6 +2566,13 @@ func (x *Transfer) GetToProcess() string {
 		return x.ToProcess
 	}
 	return ""
+}
+
+func (x *Transfer) GetInStep() bool {
+	if x != nil {
+		return x.InStep
+	}
+	return false
 }
 
 // Assign places scopes for a coordinator, which is the leader of another scope. It takes effect as a whole or not at
@@ -8081,7 +8090,7 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"Leadership\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xd9\x01\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xf2\x01\n" +
 	"\bTransfer\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12\x16\n" +
@@ -8091,7 +8100,8 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"to_session\x18\x06 \x01(\x04R\ttoSession\x12\x1d\n" +
 	"\n" +
-	"to_process\x18\a \x01(\tR\ttoProcessB\f\n" +
+	"to_process\x18\a \x01(\tR\ttoProcess\x12\x17\n" +
+	"\ain_step\x18\b \x01(\bR\x06inStepB\f\n" +
 	"\n" +
 	"_within_ns\"\xcf\x01\n" +
 	"\x06Assign\x12J\n" +

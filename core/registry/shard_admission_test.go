@@ -258,3 +258,20 @@ func TestAnOutageKeepsTheFormerOwnerOfAShardThatNobodyHasOpened(t *testing.T) {
 		t.Errorf("the owners were %v, and are %v", before, s.shardOwners())
 	}
 }
+
+func TestAPlannedMoveAndAShutdownShareOneFirstStep(t *testing.T) {
+	s := serving(t)
+	s.worker("c", "reports=1")
+	s.pass(time.Second)
+	plan, _ := s.g.PlanMovesAt(0, int64(s.wall))
+	step := s.g.NextStep(plan, len(plan), int64(s.wall))
+	if len(step) != 2 {
+		t.Fatalf("the step is %v", step)
+	}
+	s.ok("close 2")
+	for _, m := range step {
+		s.apply(&logpb.Command{RequestId: m.Scope, Kind: &logpb.Command_Transfer{Transfer: m}})
+	}
+	s.releaseAsked()
+	s.wantShares("b:22 c:2")
+}

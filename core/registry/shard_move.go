@@ -20,11 +20,24 @@ func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves 
 	taken := loads{}
 	for _, m := range plan {
 		if s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]; len(moves) < n && g.hasRoom(s, sc, wallNs, taken) {
+			m = shallowClone(m)
+			m.InStep = g.pooled(sc)
 			moves = append(moves, m)
 			taken.add(s, sc, 1)
 		}
 	}
 	return moves
+}
+
+// exceedsFirstStep reports whether a planned move comes too late, because a shutdown or a failover has used a new worker's room.
+func (g *Registry) exceedsFirstStep(c *logpb.Transfer, sc *scope) bool {
+	s := g.sessions[core.SessionID(c.ToSession)]
+	if !c.InStep || s == nil || !g.byPolicy(sc) {
+		return false
+	}
+	w := g.worker(s, sc, g.entry.WallNs)
+	room, _ := w.Step()
+	return room <= 0 && w.OnTrial()
 }
 
 // hasRoom reports whether a scope may begin to move to a session, beside the moves that are about to start.

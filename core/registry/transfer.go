@@ -61,6 +61,9 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Reason == core.AskRebalance && g.keepsLoading(sc) {
 		return core.Refuse(core.CodeConflict, "shard %q is being opened; rebalance again when it is open", c.Scope)
 	}
+	if g.exceedsFirstStep(c, sc) {
+		return core.Refuse(core.CodeConflict, "the successor for shard %q was given other shards after this move was planned", c.Scope)
+	}
 	if c.Reason == core.AskRebalance && g.reserved(sc) {
 		return core.Refuse(core.CodeConflict, "scope %q is assigned by a coordinator, so it is not rebalanced", c.Scope)
 	}

@@ -29,7 +29,7 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
-	case reportsLapse(c):
+	case reportsLapse(c), c.GetTransfer().GetInStep():
 		return version9
 	case promisesReports(c), len(c.GetResign().GetOpened()) > 0:
 		return version8

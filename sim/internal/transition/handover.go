@@ -64,9 +64,19 @@ func (s *Step) transfer(c *logpb.Transfer) {
 	}
 	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.drained(b.leader(had)) || s.drainLacksRoom(had)) ||
 		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had) || b.keepsLoading(had))
-	if s.accepted(id, refusal{impossible || outdated, core.CodeConflict}) {
+	if s.accepted(id, refusal{impossible || outdated || s.stepIsFull(c, had), core.CodeConflict}) {
 		s.checkAsked(c, had, sc)
 	}
+}
+
+// stepIsFull reports whether a planned move must be refused for a new worker, or has been for another that is not healthy.
+func (s *Step) stepIsFull(c *logpb.Transfer, sc *logpb.Scope) bool {
+	x := s.Before.session(c.ToSession)
+	if !c.InStep || x == nil || !s.Before.pooled(sc) {
+		return false
+	}
+	h := s.holdingAt(s.Before, x, sc)
+	return hadFirstStep(x, sc, h) || s.code() != "" && !s.healthy(x, sc, h)
 }
 
 func (s *Step) transferToLeader(c *logpb.Transfer, had, sc *logpb.Scope) {
