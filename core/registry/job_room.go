@@ -50,7 +50,7 @@ func (g *Registry) dropPastPeriods(job *logpb.Job, schedule string, n int) {
 	current, hasSuccess := JobHistory{job: job, reachedS: g.reachedAt(g.entry.WallNs)}.currentPeriod(schedule), false
 	var kept []*logpb.JobKey
 	for _, k := range slices.Backward(job.Keys) {
-		if k.Period.GetSchedule() == schedule {
+		if k.Period != nil && k.Period.Schedule == schedule {
 			needed := !before(k.Period, current) || ofLastRun(job, k) || succeeded(k) && !hasSuccess
 			hasSuccess = hasSuccess || succeeded(k)
 			if !needed && (n <= 0 || !hasBegun(k)) {

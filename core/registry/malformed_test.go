@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -16,7 +17,7 @@ import (
 
 func TestNoCommandOfTheSchemaPanics(t *testing.T) {
 	kinds := (&logpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
-	for seed := range uint64(300) {
+	for seed := range uint64(3000) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		g := New(0)
 		if seed%4 > 0 {
@@ -86,7 +87,7 @@ func mustNotPanic(t *testing.T, seed uint64, input proto.Message, f func()) {
 	t.Helper()
 	defer func() {
 		if p := recover(); p != nil {
-			t.Errorf("seed %d: %v\ninput: %v", seed, p, input)
+			t.Errorf("seed %d: %v\ninput: %v\n%s", seed, p, input, debug.Stack())
 		}
 	}()
 	f()
