@@ -80,7 +80,7 @@ func (r *Replica) compatible(commands []*logpb.Command) []*logpb.Command {
 	out := make([]*logpb.Command, 0, len(commands))
 	for _, c := range commands {
 		form := g.Compatible(c)
-		if form != c && r.lagsBehind(c) {
+		if form != c && !r.env.TermOpen && r.lagsBehind(c) {
 			continue
 		}
 		if c.Quota == nil && c.GetOpenSession().GetProcess() == "" || g.ClusterID() != "" {
