@@ -156,17 +156,17 @@ func (r *referee) lookAtLeader(scope string, h *scopeHistory, s *snapshot) {
 	for _, c := range r.candidates {
 		since, campaigns := c.since[scope]
 		able := max(since, r.freeAt(c.proc, scope), r.cordoned[c.member])
-		if free := max(able, r.retryAt(scope, able), h.busyAt+r.lingers(scope)); campaigns && r.overdue(free+slack) {
+		if free := max(able, r.retryAt(scope, c.proc, able), h.busyAt+r.lingers(scope)); campaigns && r.overdue(free+slack) {
 			r.breach(ruleLed, scope, "nobody works although %s has been free for %v; the registry has %+v", c, r.now()-free, status)
 		}
 	}
 }
 
-// retryAt returns by when a shard is due again, if its latest load failed before a process became able to take it. Otherwise it is 0.
-func (r *referee) retryAt(scope string, able time.Duration) time.Duration {
+// retryAt returns by when a shard is due again, if its latest load failed elsewhere before p became able to take it. Otherwise it is 0.
+func (r *referee) retryAt(scope string, p *proc, able time.Duration) time.Duration {
 	const longestWait = 4 * time.Second
 	if all := r.tenures[scope]; len(all) > 0 {
-		if t := all[len(all)-1]; t.stage == opening && t.cause == nil && t.to < able {
+		if t := all[len(all)-1]; t.by != p && t.stage == opening && t.cause == nil && t.to < able {
 			return min(t.to+longestWait, r.freeAt(t.by, scope)+slack)
 		}
 	}
