@@ -5373,7 +5373,9 @@ type Session struct {
 	FailedPrepares  uint32 `protobuf:"varint,27,opt,name=failed_prepares,json=failedPrepares,proto3" json:"failed_prepares,omitempty"`
 	PrepareFailedNs int64  `protobuf:"varint,28,opt,name=prepare_failed_ns,json=prepareFailedNs,proto3" json:"prepare_failed_ns,omitempty"`
 	// Set only in State.ended_sessions.
-	Ended         *SessionEnd `protobuf:"bytes,29,opt,name=ended,proto3" json:"ended,omitempty"`
+	Ended *SessionEnd `protobuf:"bytes,29,opt,name=ended,proto3" json:"ended,omitempty"`
+	// When it last released a pooled shard for a late renewal.
+	LapsedNs      int64 `protobuf:"varint,30,opt,name=lapsed_ns,json=lapsedNs,proto3" json:"lapsed_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5609,6 +5611,13 @@ func (x *Session) GetEnded() *SessionEnd {
 		return x.Ended
 	}
 	return nil
+}
+
+func (x *Session) GetLapsedNs() int64 {
+	if x != nil {
+		return x.LapsedNs
+	}
+	return 0
 }
 
 // SessionEnd holds what the records of a session's expiry say. Since version 9.
@@ -8405,7 +8414,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\x8e\b\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\xab\b\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -8440,7 +8449,8 @@ const file_log_proto_rawDesc = "" +
 	"unprepared\x12'\n" +
 	"\x0ffailed_prepares\x18\x1b \x01(\rR\x0efailedPrepares\x12*\n" +
 	"\x11prepare_failed_ns\x18\x1c \x01(\x03R\x0fprepareFailedNs\x12=\n" +
-	"\x05ended\x18\x1d \x01(\v2'.omnirelay.leadership.log.v1.SessionEndR\x05ended\x1a9\n" +
+	"\x05ended\x18\x1d \x01(\v2'.omnirelay.leadership.log.v1.SessionEndR\x05ended\x12\x1b\n" +
+	"\tlapsed_ns\x18\x1e \x01(\x03R\blapsedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\x01\n" +

@@ -39,7 +39,8 @@ func cloneSession(s *logpb.Session) *logpb.Session {
 		Renewals: s.Renewals, Process: s.Process, ResponsiveSinceNs: s.ResponsiveSinceNs, SuspendedAt: s.SuspendedAt,
 		JoinedNs: s.JoinedNs, Resumed: s.Resumed, Failures: s.Failures, FailedNs: s.FailedNs, SlowestOpenNs: s.SlowestOpenNs,
 		HasOpened: s.HasOpened, OpenFailedNs: s.OpenFailedNs, Unprepared: s.Unprepared, FailedPrepares: s.FailedPrepares, PrepareFailedNs: s.PrepareFailedNs,
-		Ended: s.Ended,
+		LapsedNs: s.LapsedNs,
+		Ended:    s.Ended,
 	}
 }
 

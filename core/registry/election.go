@@ -493,7 +493,7 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	s := chosen.winner
 	g.edit(sc)
 	same := sc.ResignedBy == s.Id
-	leftLapsing := sc.Returned // rebalancing may take it back there
+	leftLapsing := sc.Returned // its last leader did not resign, so rebalancing may return it
 	sc.Term++
 	sc.leader, sc.Leader = s, s.Id
 	g.led++

@@ -4,7 +4,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -28,8 +27,12 @@ func withoutLapse(c *logpb.Command) *logpb.Command {
 
 // vacateLapsed vacates a scope whose leader has stopped for lack of renewals. A pooled shard returns to that session, unless it was
 // being handed over, or keeps lapsing there. Any other scope is placed as after a resignation. Call edit before.
-func (g *Registry) vacateLapsed(sc *scope) {
-	again := sc.Returned && placement.KeepsLapsing(apart(g.entry.WallNs, sc.IssuedWallNs), !sc.Opening)
+func (g *Registry) vacateLapsed(sc *scope, b *ballot) {
+	if g.pooled(sc) {
+		g.editSession(sc.leader)
+		sc.leader.LapsedNs = b.wallNs
+	}
+	again := sc.Returned && g.pooled(sc) && g.poolOf(sc, b.wallNs, &b.roster, nobody).BlamesLapse(apart(b.wallNs, sc.VacantSinceNs), !sc.Opening)
 	if again && sc.Opening && sc.leader.reports(sc) {
 		g.countFailure(sc.leader)
 	}

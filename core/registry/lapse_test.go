@@ -71,7 +71,7 @@ func TestLapsedShardsReturnUnderNewFences(t *testing.T) {
 		s := serving(t)
 		want := s.shardOwners()
 		s.worker("idle", "reports=1")
-		for range 2 { // a minute apart
+		for range 2 { // the second time, they are not open yet
 			fence := s.g.state.NextFence
 			if queued {
 				s.g.mostElections = 1
@@ -87,8 +87,6 @@ func TestLapsedShardsReturnUnderNewFences(t *testing.T) {
 					t.Fatalf("{%v} is led by {%v}", sc.Scope, sc.leader.Session)
 				}
 			}
-			s.answer("opened", 2, 3)
-			s.pass(time.Minute)
 		}
 	}
 }
@@ -107,6 +105,16 @@ func TestShardsLeaveAWorkerThatKeepsLapsing(t *testing.T) {
 			t.Errorf("it had opened its shards: %t; its session is {%v}", opens, s.g.sessions[2].Session)
 		}
 	}
+}
+
+func TestALapseIsForgottenAfterAMinuteOfService(t *testing.T) {
+	s := serving(t)
+	for range 2 {
+		s.lapse(2)
+		s.answer("opened", 2)
+		s.pass(time.Minute)
+	}
+	s.wantShares("a:12 b:12")
 }
 
 func TestLapsedShardsLeaveAWorkerThatCannotTakeThem(t *testing.T) {

@@ -58,6 +58,7 @@ func (g *Registry) describeProcess(p *placement.Process, s *session, wallNs int6
 		HasOpened: s.hasOpened(), SlowestLoad: time.Duration(s.SlowestOpenNs), Unprepared: s.Unprepared,
 		Failures: s.Failures, SinceFailure: apart(wallNs, s.FailedNs), FollowsEarlyDeath: s.Failures == 0 && s.FailedNs != 0,
 		SinceFailedLoad: since(s.OpenFailedNs, wallNs), FailedPrepares: s.FailedPrepares, SinceFailedPrepare: since(s.PrepareFailedNs, wallNs),
+		SinceLapse: since(s.LapsedNs, wallNs),
 	}
 }
 

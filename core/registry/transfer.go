@@ -278,7 +278,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot, lapsed bool) {
 	}
 	g.edit(sc)
 	if lapsed {
-		g.vacateLapsed(sc)
+		g.vacateLapsed(sc, ballot)
 	} else {
 		g.stepDown(sc, reason, ballot)
 	}

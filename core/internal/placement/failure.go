@@ -79,7 +79,18 @@ func (p *Process) MayRestartAs(resumed bool, age time.Duration) bool { return !r
 // RestartedAs is like [Process.MayRestartAs] for a process with the same name, and allows for a late expiry.
 func (p *Process) RestartedAs(next *Process) bool { return !next.Resumed && next.Age < 2*p.TTL }
 
-// KeepsLapsing reports whether a late renewal is the worker's own fault, given how long ago a shard returned to it after the last one.
-func KeepsLapsing(sinceReturn time.Duration, open bool) bool {
-	return !open || sinceReturn < forgivenAfter
+// BlamesLapse reports whether the second late renewal in a row is the fault of the shard's leader.
+// If over a third of the workers have lapsed since a minute before the first, the fault is the cluster's.
+func (p *Pool) BlamesLapse(sinceFirst time.Duration, open bool) bool {
+	if open && sinceFirst >= forgivenAfter {
+		return false
+	}
+	n := p.Workers.Len()
+	left := (n + 2) / 3
+	for i := 0; i < n && left >= 0; i++ {
+		if w := p.Workers.At(i); w.SinceLapse-forgivenAfter < sinceFirst || w.Resumed && w.Age-forgivenAfter < sinceFirst {
+			left--
+		}
+	}
+	return left >= 0
 }

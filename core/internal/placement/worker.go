@@ -38,6 +38,7 @@ type Process struct {
 	SinceFailedLoad    time.Duration // counted or not; Never once it has opened a shard
 	FailedPrepares     uint32        // in a row
 	SinceFailedPrepare time.Duration
+	SinceLapse         time.Duration // since it released a shard for a late renewal
 }
 
 // Worker is a process as a candidate for one shard.

@@ -21,9 +21,13 @@ func (s *Step) cutsNoWork(had *logpb.Scope) bool {
 	return s.Outcome.Commands[0].GetResign() != nil && run.GetFence() == had.Fence && (run.Unstarted || run.Result == logpb.Run_RESULT_SUCCEEDED)
 }
 
-// lapsesAgain reports whether a shard has returned after a late renewal less than a minute ago, or has not been open since.
+// lapsesAgain reports whether a shard has returned after a late renewal less than a minute ago, or has not been open since, and
+// most workers have kept their leases.
 func (s *Step) lapsesAgain(had *logpb.Scope) bool {
-	return had.Returned && (had.Opening || time.Duration(s.WallNs-had.IssuedWallNs).Abs() < time.Minute)
+	within := time.Duration(s.WallNs-had.VacantSinceNs).Abs() + time.Minute
+	return had.Returned && s.Before.pooled(had) && (had.Opening || within < 2*time.Minute) && !s.Before.overAThird(had, func(x *logpb.Session) bool {
+		return x.Id == had.Leader || x.LapsedNs != 0 && time.Duration(s.WallNs-x.LapsedNs).Abs() < within || x.Resumed && s.age(x) < within
+	})
 }
 
 // returnsTo returns the session that has released a pooled shard only for a late renewal, in this entry or before, or 0.

@@ -52,7 +52,7 @@ func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 		return s.Before.RulesVersion < policyRules && slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
 	}
 	if c.Lapsed {
-		return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && sc.Returned
+		return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && s.lapsesAgain(sc)
 	}
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || held(sc.Hold.GetReelectBefore(), s.WallNs)
 	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !asked && (!sc.OpenFailed || s.keepsFailing(c, sc))
