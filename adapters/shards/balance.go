@@ -101,6 +101,9 @@ type bin struct {
 
 func (b *bin) level() float64 { return b.load / b.weight }
 
+// stepIsFull reports whether the cluster holds a worker back only from further shards.
+func (b *bin) stepIsFull() bool { return b.heldBack == "opening" || b.heldBack == "queued" }
+
 // gap is twice the load that must move to another worker to bring both to the same level.
 func (b *bin) gap(to *bin) float64 { return 2 * (b.level() - to.level()) / (1/b.weight + 1/to.weight) }
 
@@ -174,7 +177,7 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		case s.Held:
 		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
 			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
-		case w != nil && w.heldBack == "opening" && s.Opening && s.assignee() == s.Worker: // clearing it would cancel a healthy handover
+		case w != nil && w.stepIsFull() && s.Opening && s.assignee() == s.Worker: // clearing it would cancel a healthy handover
 			kept[it.number] = s.Worker
 		case w == nil, w.heldBack != "" && s.Opening: // the cluster knows best what to do about a shard that is not being opened
 		case s.Load > 0:

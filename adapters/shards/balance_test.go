@@ -144,6 +144,7 @@ func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
 		"a retry that has just begun":   {append(four, moving(1)), heldBack("failing"), nil},
 		"two moves to a failing worker": {append(four, moving(9), moving(1)), heldBack("failing"), map[int]string{4: ""}},
 		"moves that fill a step":        {append(four, moving(9), moving(1)), heldBack("opening"), nil},
+		"moves to a young worker":       {append(four, moving(9), moving(1)), heldBack("queued"), nil},
 		"a move to a stalled worker":    {append(four, moving(1)), heldBack("stalled"), map[int]string{4: ""}},
 		"a move beside a failed shard": {append(four, moving(1), Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}),
 			heldBack("failing"), map[int]string{4: ""}},
