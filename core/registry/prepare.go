@@ -47,6 +47,13 @@ func (g *Registry) heirsBallot() *ballot {
 	return g.heirs
 }
 
+// candidatesChanged discards the ballot for successors, which does not notice a candidate that joins or falls silent.
+func (g *Registry) candidatesChanged() {
+	if g.follows(placementPolicy) {
+		g.heirs = nil
+	}
+}
+
 // prepare has the successor prepare, if it wants to, before the leader is asked.
 func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 	if g.preparers+g.reporters == 0 && (g.limited == 0 || !g.follows(shardCapacities)) || ask.Final || sc.cordoned || ask.Reason == core.AskRetire {

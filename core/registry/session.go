@@ -372,6 +372,7 @@ func (g *Registry) keeperDecision(k *logpb.KeeperDecision, term uint64) *core.Re
 
 func (g *Registry) decide(s *session, k *logpb.KeeperDecision) {
 	g.editSession(s)
+	g.candidatesChanged()
 	switch k.Kind {
 	case logpb.KeeperDecision_KIND_NOTE:
 		s.Noted, s.NotedAgeNs, s.NotedAt = true, k.AgeNs, g.state.Revision
