@@ -18,7 +18,8 @@ const restedAfter = 2 * sec
 func (w *World) checkOfferedLimit(step *transition.Step, proposedAt int64) {
 	s, batch := &w.checks.shadow, w.scenario.Limits.Batch
 	rested := w.checks.sla != nil && w.health.term.replica != 0 && proposedAt > max(s.vacatedAt, w.health.troubled)+int64(restedAfter)
-	if step.Before.RulesVersion < transition.PacedRules || slices.ContainsFunc(step.Outcome.Commands, mayVacate) {
+	asks := slices.ContainsFunc(step.Outcome.Commands, func(c *logpb.Command) bool { return c.GetWithdraw().GetDrain() })
+	if asks || step.Before.RulesVersion < transition.PacedRules || slices.ContainsFunc(step.Outcome.Commands, mayVacate) {
 		s.vacatedAt = w.Now
 	}
 	switch limit, revision := step.MaxShards, step.After.Revision; {
