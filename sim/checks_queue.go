@@ -18,7 +18,11 @@ const restedAfter = 2 * sec
 func (w *World) checkOfferedLimit(step *transition.Step, proposedAt int64) {
 	s, batch := &w.checks.shadow, w.scenario.Limits.Batch
 	rested := w.checks.sla != nil && w.health.term.replica != 0 && proposedAt > max(s.vacatedAt, w.health.troubled)+int64(restedAfter)
-	asks := slices.ContainsFunc(step.Outcome.Commands, func(c *logpb.Command) bool { return c.GetWithdraw().GetDrain() })
+	asks := slices.ContainsFunc(step.Outcome.Commands, func(c *logpb.Command) bool {
+		return c.GetWithdraw().GetDrain() && slices.ContainsFunc(step.Before.Scopes, func(sc *logpb.Scope) bool {
+			return sc.Leader == c.GetWithdraw().Session && sc.Spec.Kind == core.KindShard
+		})
+	})
 	if asks || step.Before.RulesVersion < transition.PacedRules || slices.ContainsFunc(step.Outcome.Commands, mayVacate) {
 		s.vacatedAt = w.Now
 	}

@@ -124,12 +124,11 @@ func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
 	strangers := s.heirs(b, had)
 	for _, x := range b.Sessions {
 		follows := (b.relieves(x, had) || b.RulesVersion >= shardRules && len(strangers) == 0 && x.Id != had.Leader) && s.canFollow(x, had)
-		some, all = some || follows && !x.Noted, all && (!follows || x.Prepares)
+		missed := b.RulesVersion < policyRules && x.OpenedAt == s.After.Revision // those rules can miss a session of the same entry
+		some, all = some || follows && !x.Noted && !missed, all && (!follows || x.Prepares)
 		s.want(follows || x.Id != ask.Preparing, had.Spec.Id, "waits for session %d, which cannot follow", x.Id)
 	}
-	// Before protocol 9, a handover can miss a session that its own entry has opened.
-	missed := b.RulesVersion < policyRules && slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool { return x.OpenedAt == s.After.Revision })
-	s.want(!some || !all || missed || b.Forming || had.Lease != nil || ask.Preparing != 0, had.Spec.Id, "does not let the successor prepare: {%v}", ask)
+	s.want(!some || !all || b.Forming || had.Lease != nil || ask.Preparing != 0, had.Spec.Id, "does not let the successor prepare: {%v}", ask)
 	s.want(ask.Preparing == 0 || ask.UntilNs == s.WallNs+int64(core.MaxPrepare), had.Spec.Id, "gives the successor another time: {%v}", ask)
 }
 
