@@ -32,7 +32,7 @@ func (g *Registry) vacateLapsed(sc *scope, b *ballot) {
 		g.editSession(sc.leader)
 		sc.leader.LapsedNs = b.wallNs
 	}
-	again := sc.Returned && g.pooled(sc) && g.poolOf(sc, b.wallNs, &b.roster, nobody).BlamesLapse(apart(b.wallNs, sc.VacantSinceNs), !sc.Opening)
+	again := sc.Returned && g.pooled(sc) && b.blamesLapse(sc)
 	if again && sc.Opening && sc.leader.reports(sc) {
 		g.countFailure(sc.leader)
 	}
@@ -52,6 +52,11 @@ func (g *Registry) vacateLapsed(sc *scope, b *ballot) {
 		sc.Abandoned = false // no work was cut short
 		g.demand.update(sc)
 	}
+}
+
+func (b *ballot) blamesLapse(sc *scope) bool {
+	p := b.g.poolOf(sc, b.wallNs, &b.roster, nobody)
+	return p.BlamesLapse(apart(b.wallNs, sc.VacantSinceNs), !sc.Opening, len(p.roster.silent))
 }
 
 // lapsedLeader returns the session to which a vacant shard returns, or nil if there is none or it cannot take the shard now. Loads

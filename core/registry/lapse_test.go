@@ -107,6 +107,15 @@ func TestShardsLeaveAWorkerThatKeepsLapsing(t *testing.T) {
 	}
 }
 
+func TestALapseIsNotBlamedWhileOthersAreUnresponsive(t *testing.T) {
+	s := serving(t)
+	s.worker("idle", "reports=1")
+	s.lapse(2)
+	s.ok("note 3 term=1 number=1")
+	s.lapse(2)
+	s.wantShares("a:12 b:12")
+}
+
 func TestALapseIsForgottenAfterAMinuteOfService(t *testing.T) {
 	s := serving(t)
 	for range 2 {

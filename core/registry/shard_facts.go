@@ -103,6 +103,7 @@ type roster struct {
 	sessions []*session
 	ids      []uint64 // of the sessions, sorted
 	weight   int
+	silent   []uint64 // the ids of the unresponsive ones
 
 	keepsGrades bool
 	books       []gradeBook
@@ -119,7 +120,9 @@ func (r *roster) of(g *Registry, sc *scope) roster {
 	for _, l := range slates {
 		r.sessions = slices.Grow(r.sessions, len(l.stands))
 		for _, x := range l.stands {
-			if !x.session.Noted {
+			if x.session.Noted {
+				r.silent = append(r.silent, x.session.Id)
+			} else {
 				r.sessions = append(r.sessions, x.session)
 			}
 		}
@@ -127,7 +130,8 @@ func (r *roster) of(g *Registry, sc *scope) roster {
 	if len(slates) > 1 {
 		slices.SortFunc(r.sessions, func(a, b *session) int { return cmp.Compare(a.Id, b.Id) })
 	}
-	r.sessions = slices.Compact(r.sessions)
+	slices.Sort(r.silent)
+	r.sessions, r.silent = slices.Compact(r.sessions), slices.Compact(r.silent)
 	r.ids = make([]uint64, len(r.sessions))
 	for i, s := range r.sessions {
 		r.ids[i] = s.Id

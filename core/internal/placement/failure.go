@@ -80,13 +80,13 @@ func (p *Process) MayRestartAs(resumed bool, age time.Duration) bool { return !r
 func (p *Process) RestartedAs(next *Process) bool { return !next.Resumed && next.Age < 2*p.TTL }
 
 // BlamesLapse reports whether the second late renewal in a row is the fault of the shard's leader.
-// If over a third of the workers have lapsed since a minute before the first, the fault is the cluster's.
-func (p *Pool) BlamesLapse(sinceFirst time.Duration, open bool) bool {
+// If over a third of the workers are unresponsive, or have lapsed since a minute before the first, the fault is the cluster's.
+func (p *Pool) BlamesLapse(sinceFirst time.Duration, open bool, unresponsive int) bool {
 	if open && sinceFirst >= forgivenAfter {
 		return false
 	}
 	n := p.Workers.Len()
-	left := (n + 2) / 3
+	left := (n+unresponsive+2)/3 - unresponsive
 	for i := 0; i < n && left >= 0; i++ {
 		if w := p.Workers.At(i); w.SinceLapse-forgivenAfter < sinceFirst || w.Resumed && w.Age-forgivenAfter < sinceFirst {
 			left--

@@ -25,9 +25,17 @@ func (s *Step) cutsNoWork(had *logpb.Scope) bool {
 // most workers have kept their leases.
 func (s *Step) lapsesAgain(had *logpb.Scope) bool {
 	within := time.Duration(s.WallNs-had.VacantSinceNs).Abs() + time.Minute
-	return had.Returned && s.Before.pooled(had) && (had.Opening || within < 2*time.Minute) && !s.Before.overAThird(had, func(x *logpb.Session) bool {
-		return x.Id == had.Leader || x.LapsedNs != 0 && time.Duration(s.WallNs-x.LapsedNs).Abs() < within || x.Resumed && s.age(x) < within
-	})
+	all, late := 0, 0
+	for _, x := range s.Before.Sessions {
+		if _, stands := priority(x, had); !stands || s.Before.excluded(x) {
+			continue
+		}
+		lapsed := x.LapsedNs != 0 && time.Duration(s.WallNs-x.LapsedNs).Abs() < within || x.Resumed && s.age(x) < within
+		if all++; lapsed || x.Noted || x.Id == had.Leader {
+			late++
+		}
+	}
+	return had.Returned && s.Before.pooled(had) && (had.Opening || within < 2*time.Minute) && late <= Third(all)
 }
 
 // returnsTo returns the session that has released a pooled shard only for a late renewal, in this entry or before, or 0.
