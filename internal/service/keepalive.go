@@ -42,14 +42,15 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 		return nil, err
 	}
 	ttl := st.TTL
+	wait := ttl / 2 // leaves time to try another node
 	cause := "the registrar is unreachable, this node is behind,"
 	if s.o.Cluster == core.DirectCluster {
+		wait = ttl * 3 / 5 // there is no other node, and the previous renewal lets the member work for this long
 		cause = "the store is unreachable or slow,"
 		k.ViewPosition = math.MaxInt64 // the member gets its view with the acknowledgement, so the copy need not wait for that
 	}
-	// Half the TTL: whoever waited in vain has time for another try. And less than the
-	// window, so that this is the reason that is told.
-	ctx, stop := context.WithTimeoutCause(ctx, min(ttl/2, s.o.Window*9/10), &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
+	// The wait ends before the window, so that the caller gets this error.
+	ctx, stop := context.WithTimeoutCause(ctx, min(wait, s.o.Window*9/10), &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
 		"keepalive %d was not acknowledged in time: %s or the number was already used; retry with a higher number", k.Number, cause)})
 	defer stop()
 	if err := s.renew(ctx, k, ttl); err != nil {
