@@ -45,6 +45,7 @@ type Details struct {
 	CoordinatorFence uint64
 	Label            string // MEMBER_CORDONED, MEMBER_UNCORDONED: the KEY=VALUE of a cordon by label
 	Run              RunDetails
+	WorkFailed       bool // the leader of a service released the scope because its work had failed
 }
 
 // String returns the subject of a record with these details.
@@ -57,6 +58,9 @@ func (d Details) String() string {
 	b = appendDetail(b, "leading=", d.CoordinatorScope)
 	if d.CoordinatorFence != 0 {
 		b = appendDetail(b, "fence=", strconv.FormatUint(d.CoordinatorFence, 10))
+	}
+	if d.WorkFailed {
+		b = appendDetail(b, "work=", RunFailed)
 	}
 	b = d.Run.appendTo(b)
 	return string(appendDetail(b, "label=", d.Label)) // last, because only a label may contain spaces
@@ -111,6 +115,8 @@ func (d *Details) set(pair string) {
 		d.CoordinatorScope = value
 	case "fence":
 		d.CoordinatorFence, _ = strconv.ParseUint(value, 10, 64) // an invalid number reads as none
+	case "work":
+		d.WorkFailed = value == RunFailed
 	default:
 		d.Run.set(key, value)
 	}

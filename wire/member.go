@@ -98,12 +98,13 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_OpenSession{OpenSession: openSessionProto(c, k.OpenSession)}}, nil
 	case *logpb.Command_CloseSession:
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_CloseSession{CloseSession: &controlpb.CloseSessionRequest{
-			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: k.CloseSession.GetSession(), Lapsed: k.CloseSession.GetLapsed()}}}, nil
+			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: k.CloseSession.GetSession(),
+			Lapsed: k.CloseSession.GetLapsed(), Failed: k.CloseSession.GetFailed()}}}, nil
 	case *logpb.Command_Stand:
 		s := k.Stand
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Stand{Stand: &controlpb.StandRequest{
 			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: s.GetSession(),
-			Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), Number: s.GetNumber(), ReportsOpen: s.GetReports()}}}, nil
+			Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), Number: s.GetNumber(), ReportsOpen: s.GetReports(), AsLock: s.GetLock()}}}, nil
 	case *logpb.Command_Withdraw:
 		w := k.Withdraw
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Withdraw{Withdraw: &controlpb.WithdrawRequest{
@@ -111,7 +112,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 			Selector: SelectorProto(w.GetSelector()), Number: w.GetNumber(), Drain: w.GetDrain()}}}, nil
 	case *logpb.Command_Resign:
 		r := &controlpb.ResignRequest{RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: k.Resign.GetSession(), Rests: k.Resign.GetRests(), Ready: k.Resign.GetReady(),
-			Finished: outcomesProto(k.Resign.GetFinished()), Lapsed: k.Resign.GetLapsed()}
+			Finished: outcomesProto(k.Resign.GetFinished()), Lapsed: k.Resign.GetLapsed(), Failed: k.Resign.GetFailed()}
 		for _, l := range k.Resign.GetGivenUp() {
 			r.GivenUp = append(r.GivenUp, &controlpb.Claim{Scope: l.GetScope(), FenceToken: l.GetFence()})
 		}

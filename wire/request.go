@@ -102,7 +102,7 @@ func SelectorProto(s *logpb.Selector) *controlpb.Selector {
 
 // WishProto converts one candidacy of a session for the public API.
 func WishProto(s *logpb.Stand) *controlpb.Wish {
-	return &controlpb.Wish{Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), ReportsOpen: s.GetReports()}
+	return &controlpb.Wish{Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), ReportsOpen: s.GetReports(), AsLock: s.GetLock()}
 }
 
 // OpenSessionCommand converts a request to open a session into a log command. The TTL defaults to [core.DefaultTTL].
@@ -128,7 +128,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 		if err != nil {
 			return nil, err
 		}
-		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority(), Reports: w.GetReportsOpen()})
+		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority(), Reports: w.GetReportsOpen(), Lock: w.GetAsLock()})
 	}
 	open.Rests, open.Prepares, open.Address = r.GetRests(), r.GetPrepares(), r.GetAddress()
 	open.Process = r.GetProcess()
@@ -150,7 +150,7 @@ func durationOf(field string, d *durationpb.Duration, absent time.Duration) (tim
 // CloseSessionCommand converts a request to close a session into a log command.
 func CloseSessionCommand(r *controlpb.CloseSessionRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
-	c.Kind = &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: r.GetSession(), Lapsed: r.GetLapsed()}}
+	c.Kind = &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: r.GetSession(), Lapsed: r.GetLapsed(), Failed: r.GetFailed()}}
 	return c, err
 }
 
@@ -158,7 +158,9 @@ func CloseSessionCommand(r *controlpb.CloseSessionRequest) (*logpb.Command, erro
 func StandCommand(r *controlpb.StandRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	sel, selErr := selectorOf("selector", r.GetSelector())
-	c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: r.GetSession(), Selector: sel, Priority: r.GetPriority(), Number: r.GetNumber(), Reports: r.GetReportsOpen()}}
+	c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{
+		Session: r.GetSession(), Selector: sel, Priority: r.GetPriority(), Number: r.GetNumber(), Reports: r.GetReportsOpen(), Lock: r.GetAsLock(),
+	}}
 	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
@@ -183,7 +185,7 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 	if n := len(givenUp); n == 0 && len(r.GetRests())+len(r.GetReady())+len(r.GetFinished())+len(r.GetOpened()) == 0 || n > core.MaxResigns {
 		return nil, core.Invalid("givenUp", "has %d entries, want 1 to %d", n, core.MaxResigns)
 	}
-	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady(), Lapsed: r.GetLapsed()}
+	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady(), Lapsed: r.GetLapsed(), Failed: r.GetFailed()}
 	for i, l := range givenUp {
 		if err := checkPositive("fenceToken", l.GetFenceToken()); err != nil {
 			return nil, inList("givenUp", i, err)

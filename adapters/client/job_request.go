@@ -21,7 +21,7 @@ func (j *jobCall) request(wait time.Duration) *controlpb.TakeRunRequest {
 	r := &controlpb.TakeRunRequest{
 		RequestId: rand.Text(), CallId: j.id, Scope: s.ID, Key: j.run.Key, Period: j.period, Schedule: j.schedule, Since: j.since.Load(),
 		MaxAttempts: uint32(j.Attempts), MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
-		Stand:    &controlpb.Wish{Selector: &controlpb.Selector{Kind: s.Kind, Namespace: s.Namespace, Labels: s.Labels}, Priority: s.Priority},
+		Stand:    &controlpb.Wish{Selector: &controlpb.Selector{Kind: s.Kind, Namespace: s.Namespace, Labels: s.Labels}, Priority: s.Priority, AsLock: j.lock},
 		Sessions: c.sessionsForRuns(), Timeout: j.timeout, NoWait: s.NoWait, Wait: ifPositive(wait), Lock: j.lock,
 	}
 	// On a cluster, jobs share the session that the client opens on its stream.

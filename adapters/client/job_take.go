@@ -212,7 +212,7 @@ func (j *jobCall) standBehind(ctx context.Context, r *run) {
 	sel, _ := j.Scope.selector() // it was checked
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() == nil && c.runFor(sel) == nil && c.manual.index(sel) < 0 && c.member.Stand(sel, j.Scope.Priority) == nil {
+	if ctx.Err() == nil && c.runFor(sel) == nil && c.manual.index(sel) < 0 && r.stand(sel, Scope{Priority: j.Scope.Priority}) == nil {
 		r.selectors = append(r.selectors, sel)
 		c.poke()
 	}

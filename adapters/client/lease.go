@@ -110,6 +110,13 @@ func (l *leaseContext) Value(key any) any {
 			l.markLapsed()
 		}
 	}
+	if key == (jobcall.FailureKey{}) {
+		return func() {
+			l.client.mu.Lock()
+			defer l.client.mu.Unlock()
+			l.holder.member.MarkFailed(l.token.Scope, l.token.Fence)
+		}
+	}
 	v := l.Context.Value(key)
 	if a, ok := v.(fence.Authority); ok && a.Scope == l.token.Scope && a.Fence == l.token.Fence {
 		a.Token = l.signed()

@@ -27,6 +27,9 @@ func Opened(ctx context.Context) error {
 
 // stand campaigns with the selector of s. mu is held.
 func (r *run) stand(sel *logpb.Selector, s Scope) error {
+	if r.job != nil && r.job.lock {
+		return r.client.member.StandAsLock(sel, s.Priority)
+	}
 	if !s.ReportsOpen {
 		return r.client.member.Stand(sel, s.Priority)
 	}

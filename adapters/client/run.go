@@ -28,6 +28,9 @@ import (
 // or panics. Run does not recover from a panic. If f fails before it has called [Opened] for a shard with [Scope.ReportsOpen],
 // the cluster paces the retries instead.
 //
+// If f fails or panics while its context is live, or misses the deadline of [Progress], the scope alerts until it is led again or
+// retired, even after Run has ended. An error that f returns after it was asked to stop does not count.
+//
 // After its context has ended, f has [Options.Grace] to return, and during a handover it leads until then. If it
 // takes longer, the scope is released, and this process is not elected for it until f has returned. Only fencing
 // can reject what f still does.

@@ -70,6 +70,7 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 	if stale, ok := fence.StaleFrom(err); ok {
 		r.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
 	}
+	r.noteFailure(l, err)
 	rest := r.restAfter(l, c.clock.Now().Sub(began), err)
 	if r.lapsed() || l.endedByLapse() { // after a pause, f may return before the loop runs
 		l.markLapsed()
@@ -98,6 +99,15 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 		r.giveUp(l.token)
 	}
 	return 0
+}
+
+// noteFailure tells the registry, with the release, if a service has failed or stalled. Many programs return an error from an orderly
+// stop, so only the first cause counts. mu is held.
+func (r *run) noteFailure(l *leaseContext, err error) {
+	cause := context.Cause(l.Context)
+	if r.job == nil && (cause == nil && err != nil || errors.Is(cause, ErrNoProgress) || errors.Is(cause, ErrOpenTimeout)) {
+		r.member.MarkFailed(l.token.Scope, l.token.Fence)
+	}
 }
 
 // awaitResignation returns when the registry has confirmed the resignation of a scope. Before a panic, that spares
@@ -174,6 +184,7 @@ func (r *run) letGo(l *leaseContext) {
 	c.mu.Lock()
 	stuck := r.calls[l.token.Scope] == l
 	if stuck {
+		r.noteFailure(l, nil)
 		if r.lapsed() || l.endedByLapse() {
 			l.markLapsed()
 		}

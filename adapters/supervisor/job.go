@@ -164,6 +164,9 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 		j.Note("the command was asked to stop, so its run does not count as a success")
 		jobcall.Stopped(ctx)
 	}
+	if failure != nil && !j.once() && !l.askedToStop() {
+		jobcall.Failed(e.ctx)
+	}
 	if _, leads := j.left(e.token); leads && failure != nil && l.interrupted == nil && jobcall.IsBeforeExit(ctx) {
 		failure = jobcall.LastFailure{Why: failure}
 	}

@@ -149,7 +149,8 @@ func (l *leading) heed(r report) {
 		l.job.Note(fmt.Sprintf("the lease was not renewed in time; the command was asked to stop and will be killed within %v", l.job.Grace))
 		l.miss(client.ErrLeaseLapsed)
 	case r.Ended:
-		if l.job.once() && r.Code == 0 && l.job.Signals != nil {
+		// A signal turns the success of a job into a failure, and the failure of a service into a requested stop.
+		if l.job.once() == (r.Code == 0) && l.job.Signals != nil {
 			l.passEarlierSignals()
 		}
 		l.ended, l.code = true, r.Code
@@ -175,6 +176,9 @@ func (l *leading) lose(why error) (handover bool) {
 	l.stop()
 	return true
 }
+
+// askedToStop reports whether a signal, a handover or the loss of the leadership came before the command's exit.
+func (l *leading) askedToStop() bool { return l.interrupted != nil || l.lost != nil }
 
 // verdict is what the job comes to.
 func (l *leading) verdict() (int, error) {

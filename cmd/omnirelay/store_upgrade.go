@@ -25,7 +25,8 @@ var upgradeStoreVerb = verb{
 With protocol 6, leaders keep their leases through a restart or failover of the store, and jobs outlast two minutes
 without it. With protocol 7, workers take shards in steps, hand them over when they stop, and get them back afterwards.
 With protocol 8, a worker gets more shards only as it opens them. With protocol 9, slow loads are shared
-evenly, and failed shards are retried sooner.
+evenly, and failed shards are retried sooner. With protocol 10, status tells a failed service from a stopped one,
+and a dead lock from an outage.
 
 First upgrade every program that uses the registry. Afterwards a copy of an earlier release stops leading and is refused,
 and there is no way back. Running leaders of this release are not interrupted.

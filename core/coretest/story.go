@@ -128,6 +128,13 @@ func (l Line) list(key string) []string {
 	return strings.Split(l.Key[key], ",")
 }
 
+func (l Line) failed() []uint64 {
+	if l.Key["failed"] == "" {
+		return nil
+	}
+	return []uint64{uint64(l.Num("failed", 0))}
+}
+
 func (l Line) within() *int64 {
 	if l.Key["within"] == "" {
 		return nil
@@ -196,14 +203,16 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: open}}
 	},
 	"close": func(l Line) *logpb.Command {
-		return &logpb.Command{Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: l.NumAt(0), Lapsed: l.Num("lapsed", 0) == 1}}}
+		return &logpb.Command{Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{
+			Session: l.NumAt(0), Lapsed: l.Num("lapsed", 0) == 1, Failed: l.failed(),
+		}}}
 	},
 	"note":   func(l Line) *logpb.Command { return storyDecision(l, logpb.KeeperDecision_KIND_NOTE) },
 	"cancel": func(l Line) *logpb.Command { return storyDecision(l, logpb.KeeperDecision_KIND_CANCEL) },
 	"expire": func(l Line) *logpb.Command { return storyDecision(l, logpb.KeeperDecision_KIND_EXPIRE) },
 	"stand": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_Stand{Stand: &logpb.Stand{
-			Session: l.NumAt(0), Selector: l.Selector(), Priority: int32(l.Num("priority", 0)), Declare: l.Num("declare", 0) == 1,
+			Session: l.NumAt(0), Selector: l.Selector(), Priority: int32(l.Num("priority", 0)), Declare: l.Num("declare", 0) == 1, Lock: l.Num("lock", 0) == 1,
 		}}}
 	},
 	"withdraw": func(l Line) *logpb.Command {
@@ -211,7 +220,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 	},
 	"resign": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{
-			Session: l.NumAt(0), GivenUp: l.leaderships(1), Rests: l.list("rests"), Ready: l.list("ready"), Lapsed: l.Num("lapsed", 0) == 1,
+			Session: l.NumAt(0), GivenUp: l.leaderships(1), Rests: l.list("rests"), Ready: l.list("ready"), Lapsed: l.Num("lapsed", 0) == 1, Failed: l.failed(),
 		}}}
 	},
 	"opened": func(l Line) *logpb.Command {

@@ -86,6 +86,7 @@ type Member struct {
 	// not yet answered. The member does not lead under it again, whatever a view says.
 	givenUp map[string]uint64
 	lapsed  map[uint64]bool // the fences of MarkLapsed, until the registry has ended their leaderships
+	failed  map[uint64]bool // likewise, of MarkFailed
 	// rests holds the scopes that the application could not lead now; told holds those for which the
 	// registry knows that the session rests. If restsChanged, they may differ.
 	rests, told   map[string]bool
@@ -185,7 +186,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	return &Member{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, pace: cfg.TTL, dueAt: now,
 		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
-		prepared: map[string]bool{}, lapsed: map[uint64]bool{},
+		prepared: map[string]bool{}, lapsed: map[uint64]bool{}, failed: map[uint64]bool{},
 	}, nil
 }
 
@@ -205,11 +206,16 @@ func (m *Member) MemberID() string { return m.cfg.MemberID }
 // Stand declares which scopes the member wants to lead, in this and all future sessions. Calling
 // it again with an equal selector changes the priority.
 func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
-	return m.stand(sel, priority, false)
+	return m.stand(sel, wish{priority: priority})
 }
 
-func (m *Member) stand(sel *logpb.Selector, priority int32, reports bool) error {
-	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: priority}); err != nil {
+// StandAsLock is like [Member.Stand] for a scope that needs a leader only while somebody wants it. The selector must have an id.
+func (m *Member) StandAsLock(sel *logpb.Selector, priority int32) error {
+	return m.stand(sel, wish{priority: priority, lock: true})
+}
+
+func (m *Member) stand(sel *logpb.Selector, w wish) error {
+	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: w.priority, Lock: w.lock}); err != nil {
 		return err
 	}
 	if n := m.standBytesWith(sel); n > core.MaxStandBytes {
@@ -220,12 +226,12 @@ func (m *Member) stand(sel *logpb.Selector, priority int32, reports bool) error 
 	}
 	for _, s := range m.stands {
 		if core.SameSelector(s.selector, sel) {
-			s.priority, s.reports, s.withdraw, s.drain = priority, reports, false, false
+			s.wish = w
 			m.wish(s)
 			return nil
 		}
 	}
-	next := standing{wish: wish{priority: priority, reports: reports}, selector: sel, size: proto.Size(sel)}
+	next := standing{wish: w, selector: sel, size: proto.Size(sel)}
 	for _, s := range m.stands {
 		if s.withdraw && (s.done || !s.told) { // reuse its place
 			*s = next

@@ -121,6 +121,7 @@ func (m *Member) finished(name string, answer *core.Result) {
 			continue
 		}
 		delete(m.lapsed, o.Fence)
+		delete(m.failed, o.Fence)
 		if m.givenUp[o.Scope] == o.Fence {
 			delete(m.givenUp, o.Scope)
 		}

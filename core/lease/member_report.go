@@ -20,7 +20,7 @@ type reports struct {
 
 // StandAndReport is like [Member.Stand], and promises a call of [Member.Opened] for each selected shard.
 func (m *Member) StandAndReport(sel *logpb.Selector, priority int32) error {
-	return m.stand(sel, priority, true)
+	return m.stand(sel, wish{priority: priority, reports: true})
 }
 
 // Opened says that the application serves a shard from now on. It does nothing unless the registry waits for that report.

@@ -60,7 +60,7 @@ func (m *Member) sendResignations() {
 		if m.now >= r.sendAt {
 			r.sendAt = m.now.Add(m.retryAfter())
 			m.command(r.id, &logpb.Command{Base: r.base, Kind: &logpb.Command_Resign{
-				Resign: &logpb.Resign{Session: uint64(m.session), GivenUp: r.givenUp, Rests: r.rests, Ready: r.ready, Lapsed: r.lapsed},
+				Resign: &logpb.Resign{Session: uint64(m.session), GivenUp: r.givenUp, Rests: r.rests, Ready: r.ready, Lapsed: r.lapsed, Failed: m.failedAmong(r.givenUp)},
 			}})
 		}
 	}
@@ -162,6 +162,7 @@ func (m *Member) resigned(id string, code core.Code) {
 	}
 	for _, l := range m.resigning[i].givenUp {
 		delete(m.lapsed, l.Fence)
+		delete(m.failed, l.Fence)
 		if m.givenUp[l.Scope] == l.Fence {
 			delete(m.givenUp, l.Scope)
 		}

@@ -6,7 +6,7 @@ import "github.com/omnirelay/leadership/core"
 // repeat that message on its next stream. So the lists in a request are limited in bytes as well as
 // in length.
 const (
-	// requestRoom leaves 2 KiB for the request id and the other fields of bounded size.
+	// requestRoom leaves 2 KiB for the request id, the fences of failed work and the other fields of bounded size.
 	requestRoom = 62 << 10
 	// entryBytes is an upper bound on what one entry of a list needs in addition to its scope id:
 	// tags, lengths and a fence.

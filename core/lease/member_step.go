@@ -106,6 +106,7 @@ func (m *Member) drop(scope string) {
 		m.grants.remove(scope)
 		m.lost(g.Token, ReasonTaken)
 		delete(m.lapsed, g.Fence)
+		delete(m.failed, g.Fence)
 	}
 }
 
@@ -173,6 +174,7 @@ func (m *Member) reset() {
 	m.grants, m.reports = grants{}, reports{}
 	clear(m.givenUp)
 	clear(m.lapsed)
+	clear(m.failed)
 	clear(m.told)
 	clear(m.preparing)
 	clear(m.prepared)

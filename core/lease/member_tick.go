@@ -66,7 +66,7 @@ func (m *Member) open() {
 	m.openStands, m.openWish = nil, m.wishes
 	for _, s := range m.stands {
 		if !s.withdraw && !m.openBare && !m.awaitsLease(s) {
-			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports})
+			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports, Lock: s.lock})
 			s.told = true
 		}
 	}
@@ -88,7 +88,7 @@ func (m *Member) sendClose() {
 	m.dueAt = m.now.Add(m.retryAfter())
 	lapsed := len(m.lapsed) > 0 || m.state == sessionOpen // only noticeLapse closes an open session
 	m.command(m.requestID("close"), &logpb.Command{Kind: &logpb.Command_CloseSession{
-		CloseSession: &logpb.CloseSession{Session: uint64(m.session), Lapsed: lapsed},
+		CloseSession: &logpb.CloseSession{Session: uint64(m.session), Lapsed: lapsed, Failed: m.unconfirmedFailures()},
 	}})
 }
 

@@ -35,6 +35,7 @@ type wish struct {
 	number   uint64 // unique during the member's life
 	priority int32
 	reports  bool // see StandAndReport
+	lock     bool // see StandAsLock
 	withdraw bool
 	drain    bool // see Drain
 }
@@ -134,7 +135,9 @@ func (m *Member) sendWish(selector *logpb.Selector, w *sentWish) {
 	if w.withdraw {
 		c.Kind = &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: uint64(m.session), Selector: selector, Number: number, Drain: w.drain}}
 	} else {
-		c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: uint64(m.session), Selector: selector, Priority: w.priority, Number: number, Reports: w.reports}}
+		c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{
+			Session: uint64(m.session), Selector: selector, Priority: w.priority, Number: number, Reports: w.reports, Lock: w.lock,
+		}}
 	}
 	m.command(m.requestID(w.name), c)
 }

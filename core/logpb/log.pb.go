@@ -1462,7 +1462,9 @@ type CloseSession struct {
 	// A witness has reported the exit of the session's process. Since version 4.
 	Exited bool `protobuf:"varint,40,opt,name=exited,proto3" json:"exited,omitempty"`
 	// As in Resign, for all scopes that the session still leads. Since version 9.
-	Lapsed        bool `protobuf:"varint,41,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	Lapsed bool `protobuf:"varint,41,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// As in Resign, among the scopes that the session still leads. Since version 10.
+	Failed        []uint64 `protobuf:"varint,42,rep,packed,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1516,6 +1518,13 @@ func (x *CloseSession) GetLapsed() bool {
 		return x.Lapsed
 	}
 	return false
+}
+
+func (x *CloseSession) GetFailed() []uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
 }
 
 // KeeperDecision is a registrar's decision about a silent session. It takes effect only in a log
@@ -1702,6 +1711,8 @@ type Stand struct {
 	Since uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The member reports when it has opened a selected shard; see Resign. Since version 8.
 	Reports bool `protobuf:"varint,7,opt,name=reports,proto3" json:"reports,omitempty"`
+	// The session wants the scope with the selector's id as a lock. No election reads it. Since version 10.
+	Lock bool `protobuf:"varint,8,opt,name=lock,proto3" json:"lock,omitempty"`
 	// The candidacy ends with this command, whether or not it has won. The result has the session and the fence if it has. The
 	// selector must have an id. Not stored in the state. Since version 8.
 	Once bool `protobuf:"varint,20,opt,name=once,proto3" json:"once,omitempty"`
@@ -1786,6 +1797,13 @@ func (x *Stand) GetSince() uint64 {
 func (x *Stand) GetReports() bool {
 	if x != nil {
 		return x.Reports
+	}
+	return false
+}
+
+func (x *Stand) GetLock() bool {
+	if x != nil {
+		return x.Lock
 	}
 	return false
 }
@@ -1893,7 +1911,9 @@ type Resign struct {
 	// The shards that the session now serves. At most 200. Since version 8.
 	Opened []*Leadership `protobuf:"bytes,6,rep,name=opened,proto3" json:"opened,omitempty"`
 	// The work for given_up was stopped because the lease was not renewed in time. Since version 9.
-	Lapsed        bool `protobuf:"varint,7,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	Lapsed bool `protobuf:"varint,7,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// The fences in given_up under which the work of a service has failed. At most 200. Since version 10.
+	Failed        []uint64 `protobuf:"varint,8,rep,packed,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1975,6 +1995,13 @@ func (x *Resign) GetLapsed() bool {
 		return x.Lapsed
 	}
 	return false
+}
+
+func (x *Resign) GetFailed() []uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
 }
 
 // BeginRun records that the leader of a scope begins the work that a key names, unless that key is
@@ -5799,6 +5826,7 @@ type Scope struct {
 	// it. Since version 4.
 	OnDemand bool `protobuf:"varint,14,opt,name=on_demand,json=onDemand,proto3" json:"on_demand,omitempty"`
 	// The latest leadership of an on-demand scope ended without its leader releasing it. Since version 4.
+	// Since version 10 it is also set if the leader released it because its work had failed.
 	Abandoned bool `protobuf:"varint,15,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
 	// It outlasts leaderships. Since version 5.
 	Assigned *Assigned `protobuf:"bytes,16,opt,name=assigned,proto3" json:"assigned,omitempty"`
@@ -5820,6 +5848,13 @@ type Scope struct {
 	ReturnsTo uint64 `protobuf:"varint,24,opt,name=returns_to,json=returnsTo,proto3" json:"returns_to,omitempty"`
 	// The latest election was such a return, and its winner has not resigned. Since version 9.
 	Returned bool `protobuf:"varint,25,opt,name=returned,proto3" json:"returned,omitempty"`
+	// The scope is on demand, and its current or latest leader won it as a lock. No election reads this field or the next two,
+	// which are all since version 10.
+	Lock bool `protobuf:"varint,26,opt,name=lock,proto3" json:"lock,omitempty"`
+	// Since when the scope has not been served, in Unix nanoseconds; 0: not recorded.
+	UnservedSinceNs int64 `protobuf:"varint,27,opt,name=unserved_since_ns,json=unservedSinceNs,proto3" json:"unserved_since_ns,omitempty"`
+	// How many leaderships have failed since then.
+	FailedAttempts uint32 `protobuf:"varint,28,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
 	// Set if the id has the form lease/NAMESPACE/NAME. Since version 4.
 	Lease         *Lease `protobuf:"bytes,50,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6029,6 +6064,27 @@ func (x *Scope) GetReturned() bool {
 		return x.Returned
 	}
 	return false
+}
+
+func (x *Scope) GetLock() bool {
+	if x != nil {
+		return x.Lock
+	}
+	return false
+}
+
+func (x *Scope) GetUnservedSinceNs() int64 {
+	if x != nil {
+		return x.UnservedSinceNs
+	}
+	return 0
+}
+
+func (x *Scope) GetFailedAttempts() uint32 {
+	if x != nil {
+		return x.FailedAttempts
+	}
+	return 0
 }
 
 func (x *Scope) GetLease() *Lease {
@@ -8013,11 +8069,12 @@ const file_log_proto_rawDesc = "" +
 	"\fafter_outage\x18\f \x01(\bR\vafterOutage\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
 	"\fCloseSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06exited\x18( \x01(\bR\x06exited\x12\x16\n" +
-	"\x06lapsed\x18) \x01(\bR\x06lapsed\"\xbb\x02\n" +
+	"\x06lapsed\x18) \x01(\bR\x06lapsed\x12\x16\n" +
+	"\x06failed\x18* \x03(\x04R\x06failed\"\xbb\x02\n" +
 	"\x0eKeeperDecision\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12D\n" +
@@ -8038,7 +8095,7 @@ const file_log_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v21.omnirelay.leadership.log.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x02\n" +
 	"\x05Stand\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x1a\n" +
@@ -8047,13 +8104,14 @@ const file_log_proto_rawDesc = "" +
 	"\adeclare\x18\x05 \x01(\bR\adeclare\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\x04R\x05since\x12\x18\n" +
 	"\areports\x18\a \x01(\bR\areports\x12\x12\n" +
+	"\x04lock\x18\b \x01(\bR\x04lock\x12\x12\n" +
 	"\x04once\x18\x14 \x01(\bR\x04once\x127\n" +
 	"\x03run\x18\x15 \x01(\v2%.omnirelay.leadership.log.v1.BeginRunR\x03run\"\x95\x01\n" +
 	"\bWithdraw\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05drain\x18\x04 \x01(\bR\x05drain\"\xb0\x02\n" +
+	"\x05drain\x18\x04 \x01(\bR\x05drain\"\xc8\x02\n" +
 	"\x06Resign\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12B\n" +
 	"\bgiven_up\x18\x02 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\agivenUp\x12\x14\n" +
@@ -8061,7 +8119,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05ready\x18\x04 \x03(\tR\x05ready\x12C\n" +
 	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\x12?\n" +
 	"\x06opened\x18\x06 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\x06opened\x12\x16\n" +
-	"\x06lapsed\x18\a \x01(\bR\x06lapsed\"\xbd\x02\n" +
+	"\x06lapsed\x18\a \x01(\bR\x06lapsed\x12\x16\n" +
+	"\x06failed\x18\b \x03(\x04R\x06failed\"\xbd\x02\n" +
 	"\bBeginRun\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x14\n" +
@@ -8466,7 +8525,7 @@ const file_log_proto_rawDesc = "" +
 	"\bended_ns\x18\x02 \x01(\x03R\aendedNs\x12\x1d\n" +
 	"\n" +
 	"if_resumed\x18\x03 \x01(\rR\tifResumed\x12!\n" +
-	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xcf\a\n" +
+	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xb8\b\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -8497,7 +8556,10 @@ const file_log_proto_rawDesc = "" +
 	"\aretries\x18\x17 \x01(\rR\aretries\x12\x1d\n" +
 	"\n" +
 	"returns_to\x18\x18 \x01(\x04R\treturnsTo\x12\x1a\n" +
-	"\breturned\x18\x19 \x01(\bR\breturned\x128\n" +
+	"\breturned\x18\x19 \x01(\bR\breturned\x12\x12\n" +
+	"\x04lock\x18\x1a \x01(\bR\x04lock\x12*\n" +
+	"\x11unserved_since_ns\x18\x1b \x01(\x03R\x0funservedSinceNs\x12'\n" +
+	"\x0ffailed_attempts\x18\x1c \x01(\rR\x0efailedAttempts\x128\n" +
 	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\x89\x02\n" +
 	"\bAssigned\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +

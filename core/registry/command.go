@@ -127,7 +127,7 @@ func validateKind(c *logpb.Command) error {
 	case *logpb.Command_OpenSession:
 		return ValidateOpen(k.OpenSession)
 	case *logpb.Command_CloseSession:
-		return needSession(k.CloseSession.Session)
+		return cmp.Or(needSession(k.CloseSession.Session), validateFailed(k.CloseSession.Failed))
 	case *logpb.Command_Stand:
 		return ValidateStand(k.Stand)
 	case *logpb.Command_Withdraw:
@@ -220,6 +220,9 @@ func ValidateStand(s *logpb.Stand) error {
 }
 
 func validateWish(s *logpb.Stand) error {
+	if err := validateLock(s); err != nil {
+		return err
+	}
 	if s.Priority > core.MaxPriority || s.Priority < -core.MaxPriority {
 		return core.Invalid("priority", "%d; want %d to %d", s.Priority, -core.MaxPriority, core.MaxPriority)
 	}
@@ -233,7 +236,7 @@ func validateResign(r *logpb.Resign) error {
 	if n := len(r.GivenUp); n == 0 && len(r.Rests)+len(r.Ready)+len(r.Opened) == 0 || n > core.MaxResigns {
 		return core.Invalid("givenUp", "%d scopes in one command; want 1 to %d", n, core.MaxResigns)
 	}
-	if err := cmp.Or(validateRests("rests", r.Rests), validateRests("ready", r.Ready), validateOpened(r.Opened)); err != nil {
+	if err := cmp.Or(validateRests("rests", r.Rests), validateRests("ready", r.Ready), validateOpened(r.Opened), validateFailed(r.Failed)); err != nil {
 		return err
 	}
 	for _, l := range r.GivenUp {

@@ -21,6 +21,7 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 		DeclaredBy: s.DeclaredBy, Hold: s.Hold, OnDemand: s.OnDemand, Abandoned: s.Abandoned, Lease: s.Lease,
 		Assigned: s.Assigned, FormerOwner: s.FormerOwner, Leaving: s.Leaving, ReturnsTo: s.ReturnsTo, Returned: s.Returned,
 		Opening: s.Opening, OpenFailed: s.OpenFailed, WaitingSinceNs: s.WaitingSinceNs, AwaitsRetry: s.AwaitsRetry, Retries: s.Retries,
+		Lock: s.Lock, UnservedSinceNs: s.UnservedSinceNs, FailedAttempts: s.FailedAttempts,
 	}
 }
 

@@ -545,7 +545,7 @@ func (g *Registry) vacate(sc *scope, kind core.EventKind, reason string) {
 	g.led--
 	g.trackUnmet(sc)
 	sc.VacantSinceNs = g.entry.WallNs
-	sc.Abandoned = sc.OnDemand && kind != core.EventSteppedDown
+	sc.Abandoned = sc.OnDemand && (kind != core.EventSteppedDown || g.workFailed(sc))
 	g.demand.update(sc)
 	g.interruptRun(sc)
 	g.open = append(g.open, sc)

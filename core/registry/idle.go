@@ -9,7 +9,7 @@ import (
 )
 
 // A scope that a candidacy declared is on demand: the next candidacy can declare it again. While it has no
-// leader and no session names it, it is idle if its last leader released it, and abandoned otherwise. Idle
+// leader and no session names it, it is idle if its last leader released it without a failure, and abandoned otherwise. Idle
 // scopes are removed after a while. Abandoned scopes show that something has failed, so they are removed
 // only when their room is needed. Neither is removed while it has an assignment, which would be lost with it.
 // Removing a scope cannot repeat a fence, because one counter serves all.
@@ -91,7 +91,7 @@ func (g *Registry) makePermanent(sc *scope) {
 	if sc != nil && sc.OnDemand {
 		g.wake(sc)
 		g.edit(sc)
-		sc.OnDemand, sc.Abandoned = false, false
+		sc.OnDemand, sc.Abandoned, sc.Lock = false, false, false
 		g.demand.update(sc)
 	}
 }
@@ -113,6 +113,7 @@ func (g *Registry) demandMet(sc *scope, s *session) {
 	}
 	sc.Abandoned = false
 	sc.OnDemand = slices.ContainsFunc(s.Stands, func(st *logpb.Stand) bool { return st.Selector.GetId() == sc.Spec.Id })
+	sc.Lock = sc.OnDemand && s.wantsOnlyAsLock(sc)
 	g.demand.update(sc)
 }
 
@@ -196,7 +197,7 @@ func (g *Registry) CollectionDue(wallNs int64) (due bool) {
 func (g *Registry) IdleScopes() int { return len(g.demand.idle) + len(g.demand.kept) }
 
 // Idle reports whether a scope has no leader and needs none: a candidacy declared it, its last leader
-// released it, and no session campaigns for it by id. A Kubernetes Lease that was released, or never
+// released it without a failure, and no session campaigns for it by id. A Kubernetes Lease that was released, or never
 // held, is idle too, and so is a cordoned scope.
 func (g *Registry) Idle(scope string) bool {
 	return g.demand.idle[scope] != nil || g.demand.kept[scope] != nil

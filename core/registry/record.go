@@ -15,6 +15,7 @@ func (g *Registry) record(kind core.EventKind, sc *scope, s *session, reason str
 	}
 	if kind.EndsLeadership() {
 		d.Run = g.endingRun(sc)
+		d.WorkFailed = g.workFailed(sc)
 	}
 	g.recordWith(kind, sc, s, reason, d)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 9
+const ProtocolVersion uint32 = 10
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.
@@ -69,6 +69,7 @@ type Registry struct {
 	// State of the entry being applied.
 	entry    *logpb.Entry
 	command  *logpb.Command
+	failed   []uint64 // the fences whose work the command reports as failed
 	ordinal  uint32
 	outcome  *Outcome
 	heirs    *ballot  // finds who is to prepare; nil: nobody was looked for, or the candidates changed since

@@ -161,5 +161,16 @@ const reportedLapses rule = version9
 // quietUnstartedRuns keeps a run whose work was never started from raising or clearing a problem of its job.
 const quietUnstartedRuns rule = version9
 
+// version10 is the protocol of release 0.9. It records facts for monitoring, and changes no election.
+const version10 = 10
+
+// The rules of protocol 10.
+const (
+	// reportedFailures leaves a scope abandoned if its leader says that it released it because its work had failed.
+	reportedFailures rule = version10
+	// markedLocks records whether an on-demand scope was won as a lock.
+	markedLocks rule = version10
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

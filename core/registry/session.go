@@ -37,7 +37,9 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	g.restartStability(s)
 	s.made = g.state.Revision
 	for _, st := range c.Stands {
-		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority, Since: g.waitingSince(st.Selector), Reports: st.Reports})
+		s.Stands = append(s.Stands, &logpb.Stand{
+			Session: s.Id, Selector: st.Selector, Priority: st.Priority, Since: g.waitingSince(st.Selector), Reports: st.Reports, Lock: st.Lock,
+		})
 	}
 	more := held(s.Session)
 	if replaced {
@@ -90,6 +92,8 @@ func (g *Registry) closeSession(c *logpb.CloseSession) *core.Error {
 	if err != nil {
 		return err
 	}
+	g.noteFailures(c.Failed)
+	defer g.noteFailures(nil)
 	if c.Exited {
 		g.endSession(s, core.EventExpired, core.ReasonExited)
 		return nil
@@ -226,7 +230,7 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	if !s.acceptWish(c.Number) {
 		return nil
 	}
-	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority, Since: g.waitingSince(c.Selector), Reports: c.Reports}
+	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority, Since: g.waitingSince(c.Selector), Reports: c.Reports, Lock: c.Lock}
 	for i, old := range s.Stands {
 		if core.SameSelector(old.Selector, c.Selector) {
 			s.Stands, st.Since = slices.Clone(s.Stands), old.Since

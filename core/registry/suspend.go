@@ -78,7 +78,7 @@ type Loss struct {
 func (g *Registry) LossOf(id core.SessionID, had *Registry) (loss Loss) {
 	is, was := g.sessions[id], had.sessions[id]
 	sameWish := func(a, b *logpb.Stand) bool {
-		return core.SameSelector(a.Selector, b.Selector) && a.Priority == b.Priority && a.Reports == b.Reports
+		return core.SameSelector(a.Selector, b.Selector) && a.Priority == b.Priority && a.Reports == b.Reports && a.Lock == b.Lock
 	}
 	if is == nil || was == nil || !slices.EqualFunc(is.Stands, was.Stands, sameWish) ||
 		!slices.Equal(core.SortedKeys(is.resting), core.SortedKeys(was.resting)) {

@@ -229,6 +229,8 @@ func (g *Registry) insist(c *logpb.Insist) {
 // that the session does not lead any more are skipped.
 func (g *Registry) resign(c *logpb.Resign, result *core.Result) *core.Error {
 	command, led := g.command, false
+	g.noteFailures(c.Failed)
+	defer g.noteFailures(nil)
 	g.markOpened(c)
 	if s := g.sessions[core.SessionID(c.Session)]; s != nil && len(c.Rests)+len(c.Ready) > 0 {
 		g.rest(s, c.Rests)

@@ -29,6 +29,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
+	case reportsFailure(c), marksLock(c):
+		return version10
 	case reportsLapse(c), c.GetTransfer().GetInStep():
 		return version9
 	case promisesReports(c), len(c.GetResign().GetOpened()) > 0:
@@ -64,6 +66,7 @@ func places(c *logpb.Command) bool {
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
+	c = g.compatibleLocks(g.compatibleFailures(c))
 	if !g.follows(reportedShards) && promisesReports(c) {
 		c = withoutReports(c)
 	}

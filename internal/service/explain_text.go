@@ -88,6 +88,9 @@ var losses = map[string]string{
 // lossText says why a leadership ended.
 func lossText(r *core.Record) string {
 	text := cmp.Or(losses[r.Reason], "of "+r.Reason)
+	if core.DetailsOf(r).WorkFailed {
+		text += " after its work had failed"
+	}
 	if silent := time.Duration(r.SilentNs); silent > 0 && core.EventKind(r.Kind) == core.EventExpired {
 		text += fmt.Sprintf(" (it had been silent for %s)", durationText(silent))
 	}

@@ -75,7 +75,7 @@ func (s *Server) standOnce(ctx context.Context, t *take, c chance) (*controlpb.T
 	result, err := s.do(ctx, &logpb.Command{
 		RequestId: t.ID(), Base: c.answer.Revision, Actor: t.Stand.Actor, Quota: t.Stand.Quota, CorrelationId: cmp.Or(t.Stand.CorrelationId, traceOf(ctx)),
 		Kind: &logpb.Command_Stand{Stand: &logpb.Stand{
-			Session: c.session, Selector: wish.Selector, Priority: wish.Priority, Declare: wish.Declare, Once: true, Run: c.work,
+			Session: c.session, Selector: wish.Selector, Priority: wish.Priority, Declare: wish.Declare, Lock: wish.Lock, Once: true, Run: c.work,
 		}},
 	})
 	if err != nil && result.GetRevision() == 0 {

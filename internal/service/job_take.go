@@ -63,6 +63,7 @@ func (s *Server) checkTake(caller access.Caller, r *controlpb.TakeRunRequest) (*
 	}
 	t.Stand, standErr = wire.StandCommand(&controlpb.StandRequest{
 		RequestId: r.GetRequestId(), CorrelationId: r.GetCorrelationId(), Session: 1, Selector: wishOf(r).Selector, Priority: r.GetStand().GetPriority(),
+		AsLock: r.GetStand().GetAsLock(),
 	})
 	if r.GetOpen() != nil {
 		t.Open, openErr = wire.OpenSessionCommand(openOf(caller, r))
@@ -101,7 +102,7 @@ func checkTakeFields(r *controlpb.TakeRunRequest) error {
 func wishOf(r *controlpb.TakeRunRequest) *controlpb.Wish {
 	selector := cmp.Or(proto.CloneOf(r.GetStand().GetSelector()), &controlpb.Selector{})
 	selector.Id = r.GetScope()
-	return &controlpb.Wish{Selector: selector, Priority: r.GetStand().GetPriority()}
+	return &controlpb.Wish{Selector: selector, Priority: r.GetStand().GetPriority(), AsLock: r.GetStand().GetAsLock()}
 }
 
 func beginOf(r *controlpb.TakeRunRequest, session, fence uint64) *controlpb.BeginRunRequest {

@@ -108,7 +108,9 @@ type Wish struct {
 	// From -1,000,000 to 1,000,000. A candidate with a higher priority is preferred.
 	Priority int32 `protobuf:"varint,2,opt,name=priority,proto3" json:"priority,omitempty"`
 	// See StandRequest.reports_open.
-	ReportsOpen   bool `protobuf:"varint,3,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
+	ReportsOpen bool `protobuf:"varint,3,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
+	// See StandRequest.as_lock.
+	AsLock        bool `protobuf:"varint,4,opt,name=as_lock,json=asLock,proto3" json:"as_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +162,13 @@ func (x *Wish) GetPriority() int32 {
 func (x *Wish) GetReportsOpen() bool {
 	if x != nil {
 		return x.ReportsOpen
+	}
+	return false
+}
+
+func (x *Wish) GetAsLock() bool {
+	if x != nil {
+		return x.AsLock
 	}
 	return false
 }
@@ -688,7 +697,9 @@ type CloseSessionRequest struct {
 	// The session id returned by OpenSession.
 	Session uint64 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
 	// Like ResignRequest.lapsed, for all scopes that the session still leads.
-	Lapsed        bool `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	Lapsed bool `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// Like ResignRequest.failed, among the scopes that the session still leads.
+	Failed        []uint64 `protobuf:"varint,6,rep,packed,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -758,6 +769,13 @@ func (x *CloseSessionRequest) GetLapsed() bool {
 	return false
 }
 
+func (x *CloseSessionRequest) GetFailed() []uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
 type CloseSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the request was applied.
@@ -822,7 +840,11 @@ type StandRequest struct {
 	Number uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
 	// If true, the member reports each selected shard that it has opened, and only that earns it more; see Grant.opening.
 	// It is ignored before protocol 8, and releases before 0.7 refuse it over HTTP.
-	ReportsOpen   bool `protobuf:"varint,8,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
+	ReportsOpen bool `protobuf:"varint,8,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
+	// True if the scope is a lock, which needs a leader only while somebody wants it. Unless it is declared, it then stops alerting
+	// an hour after its holder has died. The selector must have an id. It is ignored before protocol 10, and releases before 0.9
+	// refuse it over HTTP.
+	AsLock        bool `protobuf:"varint,9,opt,name=as_lock,json=asLock,proto3" json:"as_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -909,6 +931,13 @@ func (x *StandRequest) GetNumber() uint64 {
 func (x *StandRequest) GetReportsOpen() bool {
 	if x != nil {
 		return x.ReportsOpen
+	}
+	return false
+}
+
+func (x *StandRequest) GetAsLock() bool {
+	if x != nil {
+		return x.AsLock
 	}
 	return false
 }
@@ -1146,7 +1175,11 @@ type ResignRequest struct {
 	Opened []*Claim `protobuf:"bytes,11,rep,name=opened,proto3" json:"opened,omitempty"`
 	// True if the member stopped the work for given_up and finished because its lease was not renewed in time. From protocol 9 on,
 	// these leaderships end as EXPIRED with the reason lease-lapsed. Over HTTP, nodes before 0.8 refuse this field.
-	Lapsed        bool `protobuf:"varint,12,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	Lapsed bool `protobuf:"varint,12,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// The fencing tokens in given_up under which a service's work has failed without having been asked to stop, at most 200. These
+	// scopes do not become idle, so they alert until they are led or retired. Other tokens, and those of jobs and of candidacies
+	// with as_lock, are ignored. The field is ignored before protocol 10, and releases before 0.9 refuse it over HTTP.
+	Failed        []uint64 `protobuf:"varint,13,rep,packed,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1265,6 +1298,13 @@ func (x *ResignRequest) GetLapsed() bool {
 		return x.Lapsed
 	}
 	return false
+}
+
+func (x *ResignRequest) GetFailed() []uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
 }
 
 // RunOutcome is the result of one run of a job.
@@ -2460,11 +2500,12 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v2/.omnirelay.mesh.control.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
 	"\x04Wish\x12?\n" +
 	"\bselector\x18\x01 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
 	"\bpriority\x18\x02 \x01(\x05R\bpriority\x12!\n" +
-	"\freports_open\x18\x03 \x01(\bR\vreportsOpen\"\xa9\x04\n" +
+	"\freports_open\x18\x03 \x01(\bR\vreportsOpen\x12\x17\n" +
+	"\aas_lock\x18\x04 \x01(\bR\x06asLock\"\xa9\x04\n" +
 	"\x12OpenSessionRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2511,16 +2552,17 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12/\n" +
 	"\x05lease\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x12:\n" +
-	"\x04view\x18\x04 \x01(\v2&.omnirelay.mesh.control.v1.SessionViewR\x04view\"\xa1\x01\n" +
+	"\x04view\x18\x04 \x01(\v2&.omnirelay.mesh.control.v1.SessionViewR\x04view\"\xb9\x01\n" +
 	"\x13CloseSessionRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
 	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\x12\x12\n" +
 	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x18\n" +
 	"\asession\x18\x04 \x01(\x04R\asession\x12\x16\n" +
-	"\x06lapsed\x18\x05 \x01(\bR\x06lapsed\"2\n" +
+	"\x06lapsed\x18\x05 \x01(\bR\x06lapsed\x12\x16\n" +
+	"\x06failed\x18\x06 \x03(\x04R\x06failed\"2\n" +
 	"\x14CloseSessionResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\x9a\x02\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xb3\x02\n" +
 	"\fStandRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2530,7 +2572,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\bselector\x18\x05 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
 	"\bpriority\x18\x06 \x01(\x05R\bpriority\x12\x16\n" +
 	"\x06number\x18\a \x01(\x04R\x06number\x12!\n" +
-	"\freports_open\x18\b \x01(\bR\vreportsOpen\"+\n" +
+	"\freports_open\x18\b \x01(\bR\vreportsOpen\x12\x17\n" +
+	"\aas_lock\x18\t \x01(\bR\x06asLock\"+\n" +
 	"\rStandResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\xf4\x01\n" +
 	"\x0fWithdrawRequest\x12\x1d\n" +
@@ -2544,7 +2587,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05drain\x18\a \x01(\bR\x05drain\"J\n" +
 	"\x10WithdrawResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1a\n" +
-	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xc0\x03\n" +
+	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xd8\x03\n" +
 	"\rResignRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2560,7 +2603,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\bfinished\x18\n" +
 	" \x03(\v2%.omnirelay.mesh.control.v1.RunOutcomeR\bfinished\x128\n" +
 	"\x06opened\x18\v \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06opened\x12\x16\n" +
-	"\x06lapsed\x18\f \x01(\bR\x06lapsed\"\x95\x01\n" +
+	"\x06lapsed\x18\f \x01(\bR\x06lapsed\x12\x16\n" +
+	"\x06failed\x18\r \x03(\x04R\x06failed\"\x95\x01\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +

@@ -140,8 +140,15 @@ type ReadStatusResponse struct {
 	OtherVacancies []*Scope `protobuf:"bytes,53,rep,name=other_vacancies,json=otherVacancies,proto3" json:"other_vacancies,omitempty"`
 	// The number of processes that keep failing at shards, and have no stalled shard.
 	FailingWorkerCount uint32 `protobuf:"varint,54,opt,name=failing_worker_count,json=failingWorkerCount,proto3" json:"failing_worker_count,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The scopes outside the listed sets that are not served although leaders have tried.
+	OtherFailing *FailingScopes `protobuf:"bytes,55,opt,name=other_failing,json=otherFailing,proto3" json:"other_failing,omitempty"`
+	// Up to 20 certificates that should have been renewed, with the earliest expiry first: those of this node, its CA and
+	// its callers. Empty before 0.9, and in direct mode.
+	ExpiringCertificates []*ExpiringCertificate `protobuf:"bytes,70,rep,name=expiring_certificates,json=expiringCertificates,proto3" json:"expiring_certificates,omitempty"`
+	// The number of such certificates.
+	ExpiringCertificateCount uint32 `protobuf:"varint,71,opt,name=expiring_certificate_count,json=expiringCertificateCount,proto3" json:"expiring_certificate_count,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *ReadStatusResponse) Reset() {
@@ -433,6 +440,27 @@ func (x *ReadStatusResponse) GetFailingWorkerCount() uint32 {
 	return 0
 }
 
+func (x *ReadStatusResponse) GetOtherFailing() *FailingScopes {
+	if x != nil {
+		return x.OtherFailing
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetExpiringCertificates() []*ExpiringCertificate {
+	if x != nil {
+		return x.ExpiringCertificates
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetExpiringCertificateCount() uint32 {
+	if x != nil {
+		return x.ExpiringCertificateCount
+	}
+	return 0
+}
+
 // SetStatus summarizes the scopes shard/NAME/*. Each is open, opening, stalled, queued, vacant, cordoned or idle.
 type SetStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -469,7 +497,11 @@ type SetStatus struct {
 	// The ids of the first three stalled shards.
 	StalledExamples []string `protobuf:"bytes,16,rep,name=stalled_examples,json=stalledExamples,proto3" json:"stalled_examples,omitempty"`
 	// The longest time for which a stalled shard has been opening.
-	StalledFor    *durationpb.Duration `protobuf:"bytes,17,opt,name=stalled_for,json=stalledFor,proto3" json:"stalled_for,omitempty"`
+	StalledFor *durationpb.Duration `protobuf:"bytes,17,opt,name=stalled_for,json=stalledFor,proto3" json:"stalled_for,omitempty"`
+	// The shards that are not served although leaders have tried.
+	Failing *FailingScopes `protobuf:"bytes,18,opt,name=failing,proto3" json:"failing,omitempty"`
+	// The earliest time since which one of the shards has not been served. It is absent if all are served.
+	UnservedSince *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=unserved_since,json=unservedSince,proto3" json:"unserved_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -619,6 +651,20 @@ func (x *SetStatus) GetStalledExamples() []string {
 func (x *SetStatus) GetStalledFor() *durationpb.Duration {
 	if x != nil {
 		return x.StalledFor
+	}
+	return nil
+}
+
+func (x *SetStatus) GetFailing() *FailingScopes {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
+func (x *SetStatus) GetUnservedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnservedSince
 	}
 	return nil
 }
@@ -2338,12 +2384,176 @@ func (x *MoveRegistrarResponse) GetRevision() uint64 {
 	return 0
 }
 
+// FailingScopes are scopes that are not served although leaders have tried: their loads fail, or their leaders keep crashing.
+type FailingScopes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of such scopes.
+	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The first three ids.
+	Examples []string `protobuf:"bytes,2,rep,name=examples,proto3" json:"examples,omitempty"`
+	// The earliest time since which one of them has not been served.
+	Since *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	// The highest number of failed attempts for one of them.
+	Attempts      uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailingScopes) Reset() {
+	*x = FailingScopes{}
+	mi := &file_leadership_mesh_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailingScopes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailingScopes) ProtoMessage() {}
+
+func (x *FailingScopes) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_mesh_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailingScopes.ProtoReflect.Descriptor instead.
+func (*FailingScopes) Descriptor() ([]byte, []int) {
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *FailingScopes) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *FailingScopes) GetExamples() []string {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
+func (x *FailingScopes) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *FailingScopes) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+// ExpiringCertificate is a certificate that is in use and expires soon, or has expired.
+type ExpiringCertificate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of ca, node, member or client.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The CA's subject, the id of the node or member, or the client's name. Anonymous readers do not get the names of callers.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// When it expires.
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// The IP address from which a caller last used it. Empty for anonymous readers.
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// The serial number of a caller's certificate, in hexadecimal. Empty for anonymous readers.
+	Serial string `protobuf:"bytes,5,opt,name=serial,proto3" json:"serial,omitempty"`
+	// The subject of a caller's CA, if that CA expires first. expires_at is then the CA's.
+	Ca            string `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiringCertificate) Reset() {
+	*x = ExpiringCertificate{}
+	mi := &file_leadership_mesh_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiringCertificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiringCertificate) ProtoMessage() {}
+
+func (x *ExpiringCertificate) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_mesh_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiringCertificate.ProtoReflect.Descriptor instead.
+func (*ExpiringCertificate) Descriptor() ([]byte, []int) {
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ExpiringCertificate) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ExpiringCertificate) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExpiringCertificate) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *ExpiringCertificate) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ExpiringCertificate) GetSerial() string {
+	if x != nil {
+		return x.Serial
+	}
+	return ""
+}
+
+func (x *ExpiringCertificate) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
 var File_leadership_mesh_proto protoreflect.FileDescriptor
 
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
 	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\xac\x0f\n" +
+	"\x11ReadStatusRequest\"\x9e\x11\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2385,7 +2595,10 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x04sets\x183 \x03(\v2$.omnirelay.mesh.control.v1.SetStatusR\x04sets\x12\x1b\n" +
 	"\tset_count\x184 \x01(\rR\bsetCount\x12I\n" +
 	"\x0fother_vacancies\x185 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x0eotherVacancies\x120\n" +
-	"\x14failing_worker_count\x186 \x01(\rR\x12failingWorkerCount\"\xdf\x04\n" +
+	"\x14failing_worker_count\x186 \x01(\rR\x12failingWorkerCount\x12M\n" +
+	"\rother_failing\x187 \x01(\v2(.omnirelay.mesh.control.v1.FailingScopesR\fotherFailing\x12c\n" +
+	"\x15expiring_certificates\x18F \x03(\v2..omnirelay.mesh.control.v1.ExpiringCertificateR\x14expiringCertificates\x12<\n" +
+	"\x1aexpiring_certificate_count\x18G \x01(\rR\x18expiringCertificateCount\"\xe6\x05\n" +
 	"\tSetStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x12\n" +
@@ -2405,7 +2618,9 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x11stalled_processes\x18\x0f \x01(\rR\x10stalledProcesses\x12)\n" +
 	"\x10stalled_examples\x18\x10 \x03(\tR\x0fstalledExamples\x12:\n" +
 	"\vstalled_for\x18\x11 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"stalledFor\"Z\n" +
+	"stalledFor\x12B\n" +
+	"\afailing\x18\x12 \x01(\v2(.omnirelay.mesh.control.v1.FailingScopesR\afailing\x12A\n" +
+	"\x0eunserved_since\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\runservedSince\"Z\n" +
 	"\fVacancyCause\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x1a\n" +
@@ -2541,7 +2756,20 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\"3\n" +
 	"\x15MoveRegistrarResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision2\xe0\a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x8f\x01\n" +
+	"\rFailingScopes\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1a\n" +
+	"\bexamples\x18\x02 \x03(\tR\bexamples\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\"\xba\x01\n" +
+	"\x13ExpiringCertificate\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x129\n" +
+	"\n" +
+	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06serial\x18\x05 \x01(\tR\x06serial\x12\x0e\n" +
+	"\x02ca\x18\x06 \x01(\tR\x02ca2\xe0\a\n" +
 	"\x15LeadershipMeshService\x12\x82\x01\n" +
 	"\n" +
 	"ReadStatus\x12,.omnirelay.mesh.control.v1.ReadStatusRequest\x1a-.omnirelay.mesh.control.v1.ReadStatusResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/control/status\x12~\n" +
@@ -2565,7 +2793,7 @@ func file_leadership_mesh_proto_rawDescGZIP() []byte {
 	return file_leadership_mesh_proto_rawDescData
 }
 
-var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_leadership_mesh_proto_goTypes = []any{
 	(*ReadStatusRequest)(nil),     // 0: omnirelay.mesh.control.v1.ReadStatusRequest
 	(*ReadStatusResponse)(nil),    // 1: omnirelay.mesh.control.v1.ReadStatusResponse
@@ -2593,70 +2821,78 @@ var file_leadership_mesh_proto_goTypes = []any{
 	(*ReplaceNodeResponse)(nil),   // 23: omnirelay.mesh.control.v1.ReplaceNodeResponse
 	(*MoveRegistrarRequest)(nil),  // 24: omnirelay.mesh.control.v1.MoveRegistrarRequest
 	(*MoveRegistrarResponse)(nil), // 25: omnirelay.mesh.control.v1.MoveRegistrarResponse
-	nil,                           // 26: omnirelay.mesh.control.v1.Peer.LabelsEntry
-	(*Scope)(nil),                 // 27: omnirelay.mesh.control.v1.Scope
-	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
-	(*JobProblem)(nil),            // 29: omnirelay.mesh.control.v1.JobProblem
-	(*Process)(nil),               // 30: omnirelay.mesh.control.v1.Process
-	(*NodeLeadership)(nil),        // 31: omnirelay.mesh.control.v1.NodeLeadership
-	(*Assignment)(nil),            // 32: omnirelay.mesh.control.v1.Assignment
-	(*Zone)(nil),                  // 33: omnirelay.mesh.control.v1.Zone
-	(*ScopeCordon)(nil),           // 34: omnirelay.mesh.control.v1.ScopeCordon
-	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
+	(*FailingScopes)(nil),         // 26: omnirelay.mesh.control.v1.FailingScopes
+	(*ExpiringCertificate)(nil),   // 27: omnirelay.mesh.control.v1.ExpiringCertificate
+	nil,                           // 28: omnirelay.mesh.control.v1.Peer.LabelsEntry
+	(*Scope)(nil),                 // 29: omnirelay.mesh.control.v1.Scope
+	(*durationpb.Duration)(nil),   // 30: google.protobuf.Duration
+	(*JobProblem)(nil),            // 31: omnirelay.mesh.control.v1.JobProblem
+	(*Process)(nil),               // 32: omnirelay.mesh.control.v1.Process
+	(*NodeLeadership)(nil),        // 33: omnirelay.mesh.control.v1.NodeLeadership
+	(*Assignment)(nil),            // 34: omnirelay.mesh.control.v1.Assignment
+	(*Zone)(nil),                  // 35: omnirelay.mesh.control.v1.Zone
+	(*ScopeCordon)(nil),           // 36: omnirelay.mesh.control.v1.ScopeCordon
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
 	16, // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	27, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
+	29, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
 	13, // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
-	27, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
-	28, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
-	29, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
-	30, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
-	31, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
-	32, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
-	32, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	29, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
+	30, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
+	31, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	32, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
+	33, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	34, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	34, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
 	9,  // 10: omnirelay.mesh.control.v1.ReadStatusResponse.troubled_workers:type_name -> omnirelay.mesh.control.v1.TroubledWorker
-	33, // 11: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
+	35, // 11: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
 	7,  // 12: omnirelay.mesh.control.v1.ReadStatusResponse.load:type_name -> omnirelay.mesh.control.v1.NodeLoad
-	34, // 13: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	36, // 13: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
 	6,  // 14: omnirelay.mesh.control.v1.ReadStatusResponse.reached_limits:type_name -> omnirelay.mesh.control.v1.ReachedLimit
 	5,  // 15: omnirelay.mesh.control.v1.ReadStatusResponse.trust_problems:type_name -> omnirelay.mesh.control.v1.TrustProblem
 	2,  // 16: omnirelay.mesh.control.v1.ReadStatusResponse.sets:type_name -> omnirelay.mesh.control.v1.SetStatus
-	27, // 17: omnirelay.mesh.control.v1.ReadStatusResponse.other_vacancies:type_name -> omnirelay.mesh.control.v1.Scope
-	3,  // 18: omnirelay.mesh.control.v1.SetStatus.causes:type_name -> omnirelay.mesh.control.v1.VacancyCause
-	4,  // 19: omnirelay.mesh.control.v1.SetStatus.shares:type_name -> omnirelay.mesh.control.v1.ProcessShare
-	28, // 20: omnirelay.mesh.control.v1.SetStatus.stalled_for:type_name -> google.protobuf.Duration
-	28, // 21: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
-	28, // 22: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
-	8,  // 23: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
-	10, // 24: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
-	28, // 25: omnirelay.mesh.control.v1.TroubledWorker.unopened_for:type_name -> google.protobuf.Duration
-	28, // 26: omnirelay.mesh.control.v1.TroubledWorker.retry_in:type_name -> google.protobuf.Duration
-	13, // 27: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	26, // 28: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	35, // 29: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	16, // 30: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	17, // 31: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	17, // 32: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 33: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	11, // 34: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	14, // 35: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	18, // 36: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	20, // 37: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	22, // 38: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	24, // 39: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 40: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	12, // 41: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	15, // 42: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	19, // 43: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	21, // 44: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	23, // 45: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	25, // 46: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	40, // [40:47] is the sub-list for method output_type
-	33, // [33:40] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	29, // 17: omnirelay.mesh.control.v1.ReadStatusResponse.other_vacancies:type_name -> omnirelay.mesh.control.v1.Scope
+	26, // 18: omnirelay.mesh.control.v1.ReadStatusResponse.other_failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
+	27, // 19: omnirelay.mesh.control.v1.ReadStatusResponse.expiring_certificates:type_name -> omnirelay.mesh.control.v1.ExpiringCertificate
+	3,  // 20: omnirelay.mesh.control.v1.SetStatus.causes:type_name -> omnirelay.mesh.control.v1.VacancyCause
+	4,  // 21: omnirelay.mesh.control.v1.SetStatus.shares:type_name -> omnirelay.mesh.control.v1.ProcessShare
+	30, // 22: omnirelay.mesh.control.v1.SetStatus.stalled_for:type_name -> google.protobuf.Duration
+	26, // 23: omnirelay.mesh.control.v1.SetStatus.failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
+	37, // 24: omnirelay.mesh.control.v1.SetStatus.unserved_since:type_name -> google.protobuf.Timestamp
+	30, // 25: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
+	30, // 26: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
+	8,  // 27: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
+	10, // 28: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
+	30, // 29: omnirelay.mesh.control.v1.TroubledWorker.unopened_for:type_name -> google.protobuf.Duration
+	30, // 30: omnirelay.mesh.control.v1.TroubledWorker.retry_in:type_name -> google.protobuf.Duration
+	13, // 31: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	28, // 32: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	37, // 33: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	16, // 34: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	17, // 35: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	17, // 36: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	37, // 37: omnirelay.mesh.control.v1.FailingScopes.since:type_name -> google.protobuf.Timestamp
+	37, // 38: omnirelay.mesh.control.v1.ExpiringCertificate.expires_at:type_name -> google.protobuf.Timestamp
+	0,  // 39: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	11, // 40: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	14, // 41: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	18, // 42: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	20, // 43: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	22, // 44: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	24, // 45: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 46: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	12, // 47: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	15, // 48: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	19, // 49: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	21, // 50: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	23, // 51: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	25, // 52: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	46, // [46:53] is the sub-list for method output_type
+	39, // [39:46] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }
@@ -2675,7 +2911,7 @@ func file_leadership_mesh_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_mesh_proto_rawDesc), len(file_leadership_mesh_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

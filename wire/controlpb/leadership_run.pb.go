@@ -51,7 +51,7 @@ type TakeRunRequest struct {
 	OverdueAfter *durationpb.Duration `protobuf:"bytes,10,opt,name=overdue_after,json=overdueAfter,proto3" json:"overdue_after,omitempty"`
 	// The revision of the previous response to this call, or 0 in its first request.
 	Since uint64 `protobuf:"varint,11,opt,name=since,proto3" json:"since,omitempty"`
-	// The caller's priority, and the kind and labels of the scope. It is optional, and the id of its selector is ignored.
+	// The caller's priority and as_lock, and the kind and labels of the scope. It is optional, and the id of its selector is ignored.
 	Stand *Wish `protobuf:"bytes,12,opt,name=stand,proto3" json:"stand,omitempty"`
 	// Describes the session to open, without stands, rests and replaces. Its request_id defaults to that of this request. In
 	// direct mode, concurrent requests with the same value share the session. If this field is absent, the caller opens its
@@ -73,6 +73,7 @@ type TakeRunRequest struct {
 	// any value of next. Over HTTP, nodes before 0.7 refuse this field and the next.
 	ShareSession bool `protobuf:"varint,19,opt,name=share_session,json=shareSession,proto3" json:"share_session,omitempty"`
 	// True to take the scope without a key, and to record nothing. It needs share_session. A lock waits as a candidate.
+	// It does not imply stand.as_lock.
 	Lock          bool `protobuf:"varint,20,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -13,7 +13,7 @@ import (
 
 // protocol is the version at which a new registry starts. Copies must never raise the version of an existing one by
 // themselves: a copy of an earlier release may be absent now and start tomorrow.
-const protocol = 9
+const protocol = 10
 
 const jumpReason = "the store restarted, failed over or lost writes"
 

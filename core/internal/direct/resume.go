@@ -61,9 +61,10 @@ func (k *keeper) lostResignation(c *recovery) *logpb.Command {
 				resign.GivenUp = loss.Lapses
 			}
 			resign.GivenUp = resign.GivenUp[:min(len(resign.GivenUp), core.MaxResigns)]
+			resign.Failed = k.env.Registry.FailedAmong(resign.GivenUp)
 			command := k.env.Own(&logpb.Command{Why: jumpReason, Kind: &logpb.Command_Resign{Resign: resign}})
 			command.Base = c.registry.Revision()
-			return command
+			return c.registry.Compatible(command)
 		}
 	}
 	return nil
