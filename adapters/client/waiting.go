@@ -47,7 +47,7 @@ const (
 	Cordoned    Obstacle = "cordoned"     // an operator has excluded this process, its member or its zone from elections, or cordoned the scope
 	Undeclared  Obstacle = "undeclared"   // the scope was retired, or is being retired
 	Vacant      Obstacle = "vacant"       // an election is due, or this process has just released the scope
-	NoneFree    Obstacle = "none-free"    // every scope of the selected kind or labels has another leader, or none exists
+	NoneFree    Obstacle = "none-free"    // this process leads no scope of the selected kind or labels; some may be vacant
 )
 
 // Waiting says why this process does not lead a scope.
@@ -208,6 +208,9 @@ func nameOf(sel *logpb.Selector) string {
 	return strings.Join(all, ",")
 }
 
+// noneGiven says nothing about other leaders. A member sees only its own scopes, and asking would add load while many shards wait.
+const noneGiven = "this process leads no matching scope at the moment, or none is declared; omnirelay status shows whether any are vacant, and why"
+
 // obstacleHere says what is in the way as far as this process knows. A link means that it
 // does not, and that the node there can say who leads the scope.
 func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
@@ -227,7 +230,7 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	case session == 0 && sel.GetId() == "":
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: c.noSession()}, nil
 	case sel.GetId() == "":
-		return Waiting{Scope: scope, Obstacle: NoneFree, Detail: "all matching scopes have other leaders, or none is declared"}, nil
+		return Waiting{Scope: scope, Obstacle: NoneFree, Detail: noneGiven}, nil
 	}
 	return Waiting{Scope: scope}, l
 }
