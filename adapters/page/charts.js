@@ -41,9 +41,11 @@ export function drawShards(scopes) {
   const counts = [...countLeaders(shards)], leaders = counts.slice(0, most.bands)
   redraw($('shard-legend'), leaders.map(([leader, n]) => [leader, `${leader || 'no leader'}: ${n}`]), legend)
   $('shard-more').textContent = [counts.length > most.bands && plural(counts.length - most.bands, 'more leader'),
-    shards.length > most.shards && `the first ${most.shards} of ${shards.length} shards are drawn`].filter(Boolean).join('; ')
+    shards.length > most.shards && `${most.shards} of ${shards.length} shards are drawn, beginning with those that are not served`].filter(Boolean).join('; ')
   $('map').classList.toggle('dense', shards.length > 256)
-  const drawn = shards.slice(0, most.shards)
+  const served = s => Boolean(s.leader && !s.opening || s.cordon)
+  const chosen = new Set(shards.toSorted((a, b) => served(a) - served(b)).slice(0, most.shards))
+  const drawn = shards.filter(s => chosen.has(s))
   redraw($('map'), drawn.map(s => s.id), layOutCells)
   drawn.forEach(paintCell)
 }

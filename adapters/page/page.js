@@ -23,6 +23,7 @@ let recent = []
 let role = ''
 let stream
 let trouble = 'connecting' // why what is shown may be old; empty: it is live
+let unknown = false // no ready node vouches for the scopes and members that the page has
 let listTrouble = '' // why the last attempt to list the scopes failed
 
 async function call(path, body) {
@@ -148,6 +149,16 @@ function checkUnopened(sets) {
   if ([...missing.values()].some(n => n !== 0)) reload()
 }
 
+function takeVerdict({ known, sets = [] }) {
+  if (known) checkUnopened(sets)
+  if (unknown === !known) return
+  unknown = !known
+  document.body.classList.toggle('unknown', unknown)
+  arrange()
+}
+
+const figure = n => unknown ? '?' : n
+
 // look asks for all that no event tells.
 const look = paced(async () => {
   let failure
@@ -236,8 +247,8 @@ function arrange() {
   const pinned = shown.indexOf('global-control')
   if (pinned > 0) shown.unshift(...shown.splice(pinned, 1))
   $('fence').style.setProperty('--digits', digits)
-  $('all').textContent = scopes.size
-  for (const [id, n] of Object.entries(count)) $(id).textContent = n
+  $('all').textContent = figure(scopes.size)
+  for (const [id, n] of Object.entries(count)) $(id).textContent = figure(n)
   drawShards(scopes)
   soon()
 }
@@ -245,7 +256,7 @@ const rearrange = later(100, arrange)
 
 function lease(s) {
   const left = leases.get(whose(s.leader))
-  return left === undefined ? '' : (left / 1000).toFixed(1) + ' s'
+  return left === undefined || unknown ? '' : (left / 1000).toFixed(1) + ' s'
 }
 
 function since(s) {
@@ -270,6 +281,7 @@ function whyVacant({ vacancy }) {
 }
 
 function whoLeads(s) {
+  if (unknown) return [s.leader ? 'unknown; was ' + whose(s.leader) : 'unknown', 'warn']
   if (s.cordon) return [s.leader ? whose(s.leader) + ', stopping: the scope is cordoned' : 'nobody: the scope is cordoned', 'warn']
   if (!s.leader && s.idle) return ['idle', 'faint']
   if (!s.leader) return [whyVacant(s), 'bad']
@@ -314,7 +326,7 @@ const phone = matchMedia('(max-width: 36rem)') // as in page.css
 
 function scopeRow(id, index) {
   const s = scopes.get(id), since = s.leader?.issuedAt ?? s.vacancy?.since, [leader, style] = whoLeads(s)
-  const row = rowOf('scope', id, [s.leader || !since ? leader : `${leader}, for ${age(since)}`, style], [since ? age(since) : '', 'wide', since], [s.leader?.term ?? '', 'wide number'],
+  const row = rowOf('scope', id, [s.leader || !since || unknown ? leader : `${leader}, for ${age(since)}`, style], [since ? age(since) : '', 'wide', since], [s.leader?.term ?? '', 'wide number'],
     [s.leader?.fenceToken ?? '', 'number'], [lease(s), 'wide number'])
   row.classList.toggle('changed', performance.now() - s.changed < 2000)
   row.classList.toggle('unled', !s.leader) // the reason takes the place of the other columns
@@ -340,6 +352,7 @@ function drawScopes() {
 }
 
 function health(m) {
+  if (unknown) return ['unknown', 'warn']
   const all = [m.status]
   if (m.ineligible && m.ineligible !== m.status) all.push(m.ineligible)
   if (m.ineligible === 'zone-drained') all[1] = `zone ${m.zone ?? ''} drained`
@@ -351,12 +364,12 @@ function health(m) {
 
 function drawMembers() {
   const text = $('search').value.trim().toLowerCase()
-  const ill = m => m.status !== 'alive' || m.cordoned
+  const ill = m => ['suspect', 'dead'].includes(m.status) ? 2 : Number(m.status !== 'alive' || Boolean(m.cordoned))
   const found = members.filter(m => m.id.toLowerCase().includes(text) || members.length <= most.members)
     .sort((a, b) => ill(b) - ill(a) || b.leads - a.leads || (a.id < b.id ? -1 : 1))
   fill($('members'), 'member', found.slice(0, most.members).map(m => {
     const [state, style] = health(m)
-    return rowOf('member', m.id, [state, style, state], [m.leads, 'number'])
+    return rowOf('member', m.id, [state, style, state], [figure(m.leads), 'number'])
   }))
   $('more').hidden = found.length <= most.members
   $('more').textContent = `${found.length - most.members} more; use the search to find them`
@@ -372,7 +385,7 @@ const eventLine = (e, about) => element('li', {},
 const topic = e => e.scope || (whose(e) && e.subject?.includes('=') ? '' : e.subject?.replace(/^label=/, ''))
 
 function draw() {
-  const why = trouble || listTrouble
+  const why = trouble || listTrouble || unknown && 'no node is ready'
   $('state').textContent = why ? `not live: ${why}` : 'live'
   $('state').className = why ? 'stale' : ''
   drawScopes()
@@ -430,7 +443,7 @@ function drawDetails() {
     Leader: whoLeads(s)[0], Since: since(s), Term: s.leader?.term, Fence: s.leader?.fenceToken, 'Lease left': lease(s),
     Assigned: assigned(s.assignment), Zones: zones(s.zones),
     'Last run': lastRun(s.id), Kind: s.kind, 'Preferred member': s.preferredMember, Labels: Object.entries(s.labels ?? {}).map(l => l.join('=')).join(', '),
-  } : m ? { Health: health(m)[0], Member: m.process ? m.member : '', Zone: m.zone, Leads: m.leads, 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Status: lastRun(opened.scope) ? 'idle' : 'no longer exists', 'Last run': lastRun(opened.scope) }
+  } : m ? { Health: health(m)[0], Member: m.process ? m.member : '', Zone: m.zone, Leads: figure(m.leads), 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Status: lastRun(opened.scope) ? 'idle' : 'no longer exists', 'Last run': lastRun(opened.scope) }
   redraw($('facts'), Object.entries(facts).filter(([, v]) => v !== undefined && v !== ''),
     all => all.flatMap(([k, v]) => [element('dt', {}, k), element('dd', {}, k === 'Member' ? memberLink(v) : v)]))
   const excludedByOthers = m?.ineligible === 'zone-drained' || m?.process && peers.find(p => p.id === m.member)?.cordoned
@@ -530,7 +543,7 @@ document.addEventListener('keydown', event => {
 addEventListener('resize', soon)
 
 const fromAddress = Object.fromEntries(new URLSearchParams(location.hash.slice(1)))
-followVerdict(call, explain, checkUnopened)
+followVerdict(call, explain, takeVerdict)
 await look()
 await loadScopes()
 recent = [...recent, ...(await call('control/audit?limit=50').catch(() => ({ records: [] }))).records.reverse()]

@@ -8,7 +8,7 @@ const styles = { healthy: 'good', up: 'good', degraded: 'warn', stale: 'warn', u
 // withCode shows `commands` in a text as code.
 const withCode = text => text.split('`').map((part, i) => i % 2 ? element('code', {}, part) : part)
 
-function draw({ cluster, state, nodes, troubles, notes, load = [], sets = [] }) {
+function draw({ cluster, state, known = false, nodes, troubles, notes, load = [], sets = [] }) {
   if (cluster) $('cluster').textContent = cluster
   const direct = $('cluster').textContent === 'direct mode' // its only entry under nodes is the store
   $('nodes-title').textContent = direct ? 'Store' : 'Nodes'
@@ -19,7 +19,7 @@ function draw({ cluster, state, nodes, troubles, notes, load = [], sets = [] }) 
   document.title = `${state} · ${$('cluster').textContent}`
   $('sets').hidden = sets.length === 0
   redraw($('set-lines'), sets, all => all.map(({ name, text, outage }) =>
-    element('li', {}, element('b', { className: outage ? 'bad' : '' }, name + ':'), ' ' + text)))
+    element('li', {}, element('b', { className: outage ? 'bad' : known ? '' : 'warn' }, name + ':'), ' ' + text)))
   $('problems').hidden = troubles.length + notes.length === 0
   $('problems').className = troubles.length ? $('verdict').className : ''
   $('problems-title').textContent = troubles.length ? 'Problems' : 'Notes'
@@ -30,16 +30,17 @@ function draw({ cluster, state, nodes, troubles, notes, load = [], sets = [] }) 
     element('tr', {}, element('td', { title }, name), element('td', {}, stage), element('td', { className: styles[state] ?? 'bad' }, state))))
 }
 
-// followVerdict keeps the verdict up to date. call asks the API, explain words its errors, and onSets is told of the sets.
-export async function followVerdict(call, explain, onSets) {
+// followVerdict keeps the verdict up to date. call asks the API, explain words its errors, and onVerdict is given each one.
+export async function followVerdict(call, explain, onVerdict) {
   const refresh = paced(async () => {
     try {
       const verdict = await call('verdict.json')
       setServerTime(verdict.at)
       draw(verdict)
-      onSets(verdict.sets ?? [])
+      onVerdict(verdict)
     } catch (error) {
       draw({ state: 'unknown', nodes: [], notes: [], troubles: [{ what: 'this page cannot check the cluster', todo: explain(error) }] })
+      onVerdict({ known: false })
       return error
     }
   })

@@ -50,18 +50,22 @@ func (r *reading) family(name, help string, labels ...string) func(n uint64, val
 }
 
 // seconds returns a function that adds a gauge of that name for a scope.
-func (r *reading) seconds(name, help string) func(d time.Duration, scope string) {
-	desc := r.describe(name, help, "scope")
-	return func(d time.Duration, scope string) {
-		r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds(), scope))
+func (r *reading) seconds(name, help string) func(d time.Duration, scope ...string) {
+	return r.durations(name, help, "scope")
+}
+
+// durations is like family, for a gauge in seconds.
+func (r *reading) durations(name, help string, labels ...string) func(d time.Duration, values ...string) {
+	desc := r.describe(name, help, labels...)
+	return func(d time.Duration, values ...string) {
+		r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds(), values...))
 	}
 }
 
 func (r *reading) one(name, help string, n uint64) { r.family(name, help)(n) }
 
 func (r *reading) duration(name, help string, d time.Duration) {
-	desc := r.describe(name, help)
-	r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds()))
+	r.durations(name, help)(d)
 }
 
 // series has a number for each value of a label.

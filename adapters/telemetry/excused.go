@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"cmp"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -10,8 +11,36 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Three kinds of time without a leader do not count towards the election window: the delays that the electors of a
-// Kubernetes Lease choose, the wait after a restore or fence jump, and incidents from before this node started.
+// Four kinds of time without a leader do not count towards the election window: the delays that the electors of a
+// Kubernetes Lease choose, the wait after a restore or fence jump, incidents from before this node started, and the start
+// of a new shard.
+
+// startGrace is how much longer than the window a start or a deployment may leave a scope vacant before that is an error.
+const startGrace = time.Minute
+
+// longestFailover is the longest vacancy that is timed as a failover. The next use of a dead process's lock can come days later.
+const longestFailover = time.Hour
+
+// firstDelay returns the delay of the window of a scope that has had term leaders.
+func firstDelay(kind string, term uint64) time.Duration {
+	if kind == core.KindShard && term == 0 {
+		return startGrace
+	}
+	return 0
+}
+
+// leaderFailed reports whether a record ends a leadership that was not given up in order.
+func leaderFailed(r *core.Record) bool {
+	return core.EventKind(r.Kind) == core.EventExpired || core.DetailsOf(r).WorkFailed
+}
+
+// level says how serious it is that a vacancy has exceeded its window and its delay by some time.
+func (p *past) level(late time.Duration) slog.Level {
+	if p.failed || p.delay+late > startGrace {
+		return slog.LevelError
+	}
+	return slog.LevelWarn
+}
 
 // electorDelay returns how long electors may take to notice that the leadership that r ends has expired. Each elector
 // times a Lease from when it first read the last renewal, which can be up to one duration late.

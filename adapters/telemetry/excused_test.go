@@ -38,10 +38,15 @@ func (w *watched) expire(session uint64, silent time.Duration) {
 
 func (w *watched) wantBreaches(n int, lines ...string) {
 	w.t.Helper()
+	w.wantErrors(n, append(lines, fmt.Sprint("mesh_leadership_sla_breaches_total ", n))...)
+}
+
+func (w *watched) wantErrors(n int, lines ...string) {
+	w.t.Helper()
 	w.pass(time.Minute)
 	w.metrics.Flush(w.t.Context())
 	synctest.Wait()
-	wantLines(w.t, scrape(w.t, w.metrics), append(lines, fmt.Sprint("mesh_leadership_sla_breaches_total ", n))...)
+	wantLines(w.t, scrape(w.t, w.metrics), lines...)
 	if got := strings.Count(w.log.String(), "level=ERROR"); got != n {
 		w.t.Errorf("%d errors, want %d:\n%s", got, n, &w.log)
 	}
@@ -92,7 +97,9 @@ func TestTheWaitAfterAJumpIsNoBreach(t *testing.T) {
 				w.say(fmt.Sprint("end-formation ", formation))
 				w.pass(after)
 				w.say("open b", "stand 1000")
-				w.wantBreaches(breaches, `mesh_leadership_scopes{state="led"} 2`, "mesh_leadership_election_duration_ms_count 1")
+				// The scope that never had a leader is only a warning.
+				w.wantErrors(breaches/2, fmt.Sprint("mesh_leadership_sla_breaches_total ", breaches),
+					`mesh_leadership_scopes{state="led"} 2`, "mesh_leadership_election_duration_ms_count 1")
 			})
 		})
 	}

@@ -15,7 +15,10 @@ func (r *reading) jobs(all *registry.JobListing, limit int) {
 	period := r.seconds("job_period_seconds", "How often the job is meant to run. Absent if its latest run named no period.")
 	overdueAfter := r.seconds("job_overdue_after_seconds", "How long the job may go without a success. Absent if its latest run did not say.")
 	result := r.family("job_last_run_result", "1 for the result of the job's latest run: running, succeeded, failed or interrupted.", "scope", "result")
-	shown := all.Steadiest(limit)
+	troubled, others := all.ByHealth(time.Now().UnixNano())
+	shown := troubled.Steadiest(limit)
+	r.one("omitted_job_problems", "Jobs that have failed, hang or are overdue, and have no series because of metrics.leaderSeries.", uint64(max(0, troubled.Len()-limit)))
+	shown = append(shown, others.Steadiest(limit-len(shown))...)
 	for _, job := range shown {
 		run := job.MonitoredRun
 		lastRun(time.Duration(run.GetStartedNs()), job.Scope)
@@ -32,5 +35,5 @@ func (r *reading) jobs(all *registry.JobListing, limit int) {
 			overdueAfter(job.OverdueAfter, job.Scope)
 		}
 	}
-	r.one("job_series_omitted", "Jobs that have no series, because of metrics.leaderSeries. Recurring jobs get series first.", uint64(all.Len()-len(shown)))
+	r.one("job_series_omitted", "Jobs that have no series, because of metrics.leaderSeries. Jobs with problems get series first, and then recurring jobs.", uint64(all.Len()-len(shown)))
 }

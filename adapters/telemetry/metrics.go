@@ -76,21 +76,23 @@ type Metrics struct {
 	lines    lines
 	store    *storeMetrics // nil: no external store
 
-	records    map[core.EventKind]*recordKind // 0: all others
-	election   prometheus.Histogram
-	splitBrain *prometheus.CounterVec
-	breaches   prometheus.Counter
-	commands   *prometheus.CounterVec
-	keepalives *prometheus.CounterVec
-	persist    prometheus.Histogram
-	streams    *prometheus.GaugeVec
-	opened     *prometheus.CounterVec
-	resyncs    *prometheus.CounterVec
-	cut        *prometheus.CounterVec
-	refused    *prometheus.CounterVec
-	requests   *prometheus.CounterVec
-	turnedAway *prometheus.CounterVec
-	badConfig  prometheus.Gauge
+	records       map[core.EventKind]*recordKind // 0: all others
+	election      prometheus.Histogram
+	splitBrain    *prometheus.CounterVec
+	breaches      prometheus.Counter
+	failover      prometheus.Histogram
+	lateFailovers prometheus.Counter
+	commands      *prometheus.CounterVec
+	keepalives    *prometheus.CounterVec
+	persist       prometheus.Histogram
+	streams       *prometheus.GaugeVec
+	opened        *prometheus.CounterVec
+	resyncs       *prometheus.CounterVec
+	cut           *prometheus.CounterVec
+	refused       *prometheus.CounterVec
+	requests      *prometheus.CounterVec
+	turnedAway    *prometheus.CounterVec
+	badConfig     prometheus.Gauge
 }
 
 // NewMetrics returns the metrics of one node.
@@ -120,10 +122,7 @@ func NewMetrics(o Options) *Metrics {
 	m.lines = newLines(o.Logger)
 	auto.NewCounterFunc(opts("log_lines_dropped_total", "Log lines that were dropped because the log output was blocked or failed. The audit trail still has its records."),
 		func() float64 { return float64(m.lines.queue.Dropped()) })
-	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow."))
-	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms",
-		Help:    "Failover latency: milliseconds until a scope's election, measured from the previous leader's resignation or last sign of life, or from the scope's declaration.",
-		Buckets: []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}})
+	m.timeElections(auto)
 	m.persist = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "persist_duration_seconds",
 		Help: "Latency of durable writes to this node's disk, in seconds.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)})
 	if o.Store {
@@ -131,6 +130,16 @@ func NewMetrics(o Options) *Metrics {
 	}
 	m.registry.MustRegister(collector{namespace, m.readView}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
+}
+
+func (m *Metrics) timeElections(auto promauto.Factory) {
+	buckets := []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}
+	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow. A new shard has a minute more for its first election."))
+	m.lateFailovers = auto.NewCounter(opts("failover_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow after its leader had failed. Starts and orderly stops do not count."))
+	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms", Buckets: buckets,
+		Help: "Failover latency: milliseconds until a scope's election, measured from the previous leader's resignation or last sign of life, or from the scope's declaration. A shard's first election does not count."})
+	m.failover = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "failover_duration_ms", Buckets: buckets,
+		Help: "Milliseconds from a failed leader's last sign of life until its successor's election, if that comes within an hour. Starts and orderly stops do not count."})
 }
 
 const namespace = "mesh_leadership"

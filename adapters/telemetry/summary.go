@@ -25,6 +25,9 @@ func (r *reading) census(census *registry.Census, limit int) {
 		}
 	})
 	processes, droppedShares := sum.Processes[:min(len(sum.Processes), limit)], sum.LimitShares(limit)
+	r.by("state", "scopes", "Declared scopes. idle: nobody wants the scope, so it needs no leader. unled: any other scope without a leader.",
+		series{"led": uint64(sum.Led), "unled": uint64(sum.Unled), "idle": uint64(sum.Idle)})
+	r.unserved(sum, limit)
 	r.leaders(&byID, &led)
 	r.vacancies(sum, vacant.Sorted())
 	r.sets(sum)

@@ -59,10 +59,11 @@ type history struct {
 	complete  bool               // scopes holds all vacancies that there were after so many installs of snapshots
 	installs  uint64
 	delayed   []vacancy // older than the window, but not than the window and their delay
+	starting  []vacancy // planned vacancies within startGrace, oldest first; a cold start has too many to read at every tick
 	waiting   bool      // elections wait after a restore or fence jump
 	replay    replay
-	names     *rate.Limiter // see mayName
-	unnamed   int           // breaches that the current call of Observe has not named
+	names     map[nameBudget]*rate.Limiter // see mayName
+	unnamed   unnamed                      // breaches that the current call of Observe has not named
 }
 
 // past is what the records told of one scope.
@@ -72,6 +73,7 @@ type past struct {
 	vacantAt time.Time     // when it was first seen to be vacant; zero: it is not
 	vacantNs int64         // registrar's wall clock at the last sign of the leader's life; 0: not known
 	breached bool          // its vacancy is counted as a breach
+	failed   bool          // its vacancy follows the failure of a leader
 	named    bool          // the log has named it for that
 	waited   bool          // its vacancy includes the wait after a restore or fence jump
 	ttl      time.Duration // of the latest leader's lease; 0: not known
@@ -105,10 +107,7 @@ func (m *Metrics) Observe(records []*core.Record) {
 		}
 		h.follow(r)
 	}
-	if h.unnamed > 0 {
-		slog.New(m.lines.queue).Error(moreUnledTooLong, "scopes", h.unnamed)
-	}
-	h.unnamed = 0
+	h.unnamed.flush(m)
 	// Most vacancies end with the entry in which they began.
 	for n := len(h.vacancies); n > 0 && !h.lasts(h.vacancies[n-1]); n-- {
 		h.vacancies = h.vacancies[:n-1]
@@ -142,7 +141,12 @@ func (h *history) follow(r *core.Record) {
 	case kind == core.EventElected:
 		p := h.past(r.Scope)
 		*p = past{led: true, fence: max(p.fence, r.Fence), ttl: leaderTTL(r)}
-	case kind.EndsLeadership(), kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
+	case kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
+		h.vacate(r.Scope, r.WallNs, firstDelay(r.ScopeKind, r.Term))
+	case kind == core.EventScopeUncordoned && h.scopes[r.Scope] != nil && !h.scopes[r.Scope].led:
+		h.wantAgain(r.Scope, r.WallNs)
+	case kind.EndsLeadership():
+		h.past(r.Scope).failed = leaderFailed(r)
 		delay := h.past(r.Scope).electorDelay(r)
 		// The electors chose the Lease's duration as well. Only a longer silence is this service's delay.
 		h.vacate(r.Scope, r.WallNs-max(0, r.SilentNs-int64(delay)), delay)
@@ -173,20 +177,31 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	}
 	unled, timed := p.unled(r)
 	timed = timed && !m.history.waiting
+	p.failed = p.failed && r.WantedNs == 0 // otherwise it has been idle since
 	if timed {
-		m.election.Observe(float64(unled) / float64(time.Millisecond))
+		m.timeElection(p, r, unled)
 	}
 	switch {
 	case p.breached && !p.named: // a second line for each shard of a long queue would add to the load
 	case p.breached:
 		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
 	case timed && unled > m.o.MaxElectionWindow:
-		m.breaches.Inc()
-		if m.history.mayName() {
-			m.lines.add(slog.LevelError, unledTooLong, r, slog.Duration("unled", unled))
+		m.countBreach(p.failed)
+		if level := p.level(unled - m.o.MaxElectionWindow); m.history.mayName(level, r.ScopeKind) {
+			m.lines.add(level, unledTooLong, r, slog.Duration("unled", unled))
 		} else {
-			m.history.unnamed++
+			m.history.unnamed.add(level)
 		}
+	}
+}
+
+func (m *Metrics) timeElection(p *past, r *core.Record, unled time.Duration) {
+	ms := float64(unled) / float64(time.Millisecond)
+	if r.ScopeKind != core.KindShard || r.Term != 1 {
+		m.election.Observe(ms)
+	}
+	if p.failed && unled < longestFailover {
+		m.failover.Observe(ms)
 	}
 }
 

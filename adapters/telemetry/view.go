@@ -1,6 +1,8 @@
 package telemetry
 
 import (
+	"cmp"
+	"strconv"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -15,11 +17,13 @@ func (m *Metrics) readView(r *reading) {
 		census, jobs = g.Census(time.Now().UnixNano()), g.ListJobs()
 		r.one("revision", "Revision of the registry that these metrics describe.", g.Revision())
 		r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
+		r.one("protocol_version", "Active protocol version of the cluster. It rises once all nodes support a newer one.", uint64(s.Version))
 		r.counts(g)
 		if !m.o.Direct {
 			r.status(s)
 			r.oldStatus(s)
 			r.log(g)
+			r.reachability(g, s)
 		}
 	})
 	r.census(census, m.o.LeaderSeries)
@@ -35,7 +39,6 @@ func (r *reading) status(s replica.Status) {
 	r.one("raft_term", "Current term of the log. It rises with each election of a registrar.", s.RaftTerm)
 	r.one("applied_index", "Index of the last applied log entry, which is the revision of this node's copy of the registry.", s.Applied)
 	r.one("committed_index", "Index of the last log entry that this node knows to be committed.", s.Committed)
-	r.one("protocol_version", "Active protocol version of the cluster. It rises once all nodes support a newer one.", uint64(s.Version))
 	r.one("pending_requests", "Write requests on this node that are waiting to be committed.", uint64(s.PendingRequests))
 	r.one("attached_members", "Members connected to this node.", uint64(s.AttachedMembers))
 	r.one("snapshot_installs_total", "Snapshots received and installed.", s.SnapshotInstalls)
@@ -48,11 +51,8 @@ func (r *reading) status(s replica.Status) {
 }
 
 func (r *reading) counts(g *registry.Registry) {
-	sessions, scopes, vacant := g.Count()
-	vacant += g.Orphans()
+	sessions, _, _ := g.Count()
 	r.one("sessions", "Live sessions.", uint64(sessions))
-	r.by("state", "scopes", "Declared scopes. idle: nobody wants the scope, so it needs no leader. unled: any other scope without a leader.",
-		series{"led": uint64(scopes - vacant), "unled": uint64(vacant - g.IdleScopes()), "idle": uint64(g.IdleScopes())})
 	r.by("state", "members", "Members excluded from elections: cordoned by an operator (which includes the draining ones), or ineligible according to gossip.",
 		series{"cordoned": uint64(len(g.Cordoned())), "draining": uint64(len(g.Draining())), "ineligible": uint64(len(g.Observed()))})
 	handovers := series{"asked": uint64(g.Asked()), "stuck": 0}
@@ -69,6 +69,17 @@ func (r *reading) log(g *registry.Registry) {
 		nodes[n.Stage.String()]++
 	}
 	r.by("stage", "nodes", "Nodes that store the registry.", series{"learner": nodes["learner"], "voter": nodes["voter"], "leaving": nodes["leaving"]})
+}
+
+func (r *reading) reachability(g *registry.Registry, s replica.Status) {
+	reachable := r.family("node_reachable", "1 if the registrar has recently heard from a node, otherwise 0. Only the registrar of a Raft cluster exports it.", "peer", "stage")
+	for _, n := range g.Nodes() {
+		for _, progress := range s.Nodes {
+			if progress.ID == n.ID {
+				reachable(truth(progress.Active), cmp.Or(n.Name, strconv.FormatUint(uint64(n.ID), 10)), n.Stage.String())
+			}
+		}
+	}
 }
 
 func truth(b bool) uint64 {

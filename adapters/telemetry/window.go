@@ -2,11 +2,10 @@ package telemetry
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -17,7 +16,6 @@ type vacancy struct {
 	scope string
 	of    *past
 	since time.Time // when it was first seen here
-	named bool      // the log names it as a breach
 }
 
 // vacate notes that a scope has no leader. Its window begins after delay.
@@ -25,6 +23,12 @@ func (h *history) vacate(scope string, sinceNs int64, delay time.Duration) {
 	p := h.past(scope)
 	p.led, p.vacantAt, p.vacantNs, p.delay = false, time.Now(), sinceNs, delay
 	h.vacancies = append(h.vacancies, vacancy{scope: scope, of: p, since: p.vacantAt})
+}
+
+// wantAgain restarts the window of a scope that has been idle or cordoned.
+func (h *history) wantAgain(scope string, sinceNs int64) {
+	h.scopes[scope] = &past{fence: h.past(scope).fence}
+	h.vacate(scope, sinceNs, 0)
 }
 
 func (h *history) lasts(v vacancy) bool {
@@ -46,18 +50,20 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	})
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
-			h.vacate(id, 0, 0)
+			now, _ := g.Scope(id)
+			h.vacate(id, 0, firstDelay(now.Spec.Kind, now.Term))
 		}
 	}
 }
 
 // wake starts to time the vacancies of scopes that were idle and are wanted again. No record reports that.
 func (h *history) wake(g *registry.Registry) {
+	wallNs := time.Now().UnixNano()
 	for scope, v := range h.idle {
-		if !g.Idle(scope) {
+		if !g.IdleAt(scope, wallNs) {
 			delete(h.idle, scope)
 			if now, declared := g.Scope(scope); declared && !now.Led && h.lasts(v) {
-				h.vacate(scope, now.VacantSinceWall, 0)
+				h.wantAgain(scope, now.VacantSinceWall)
 			}
 		}
 	}
@@ -69,10 +75,11 @@ func (h *history) setIdleAside(g *registry.Registry) {
 	if h.idle == nil {
 		h.idle = map[string]vacancy{}
 	}
+	wallNs := time.Now().UnixNano()
 	setAside := func(v vacancy) bool {
-		idle := g.Idle(v.scope) && h.lasts(v)
+		idle := g.IdleAt(v.scope, wallNs) && h.lasts(v)
 		if idle {
-			h.idle[v.scope] = v
+			h.idle[v.scope], v.of.vacantNs = v, 0 // its election says since when it was wanted
 		}
 		return idle
 	}
@@ -81,7 +88,7 @@ func (h *history) setIdleAside(g *registry.Registry) {
 
 // overdue takes the vacancies that last for longer than allowed and were not told yet, except for those of
 // idle scopes. pending: others may become so.
-func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []vacancy, pending bool) {
+func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []breach, pending bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.followWait(g)
@@ -89,6 +96,9 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		return nil, true
 	}
 	h.wake(g)
+	for len(h.starting) > 0 && (!h.lasts(h.starting[0]) || time.Since(h.starting[0].since) > allowed+startGrace) {
+		h.delayed, h.starting = append(h.delayed, h.starting[0]), h.starting[1:]
+	}
 	h.setIdleAside(g)
 	due := h.delayed
 	h.delayed = nil
@@ -96,51 +106,49 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		due, h.vacancies = append(due, h.vacancies[0]), h.vacancies[1:]
 	}
 	for _, v := range due {
+		late := time.Since(v.since) - allowed - v.of.delay
+		level := v.of.level(late)
+		switch {
+		case !h.lasts(v):
+			continue
+		case level < slog.LevelError:
+			h.starting = append(h.starting, v)
+		case late <= 0:
+			h.delayed = append(h.delayed, v)
+		}
 		// The registry may be ahead of the records. A scope that it has removed or given a leader may have
 		// been idle, and the record of an election says whether it was late.
-		switch now, declared := g.Scope(v.scope); {
-		case !h.lasts(v):
-		case time.Since(v.since) <= allowed+v.of.delay:
-			h.delayed = append(h.delayed, v)
-		case declared && !now.Led:
-			v.named = h.mayName()
-			v.of.breached, v.of.named = true, v.named
-			found = append(found, v)
+		if now, declared := g.Scope(v.scope); late > 0 && declared && !now.Led {
+			found = append(found, h.breach(v, level, now.Spec.Kind))
 		}
 	}
-	return found, len(h.vacancies)+len(h.delayed) > 0
-}
-
-// unledTooLong is what the log says of a breach.
-const unledTooLong = "scope has had no leader for longer than maxElectionWindow"
-
-const moreUnledTooLong = "more scopes have had no leader for longer than maxElectionWindow"
-
-// mostNamed is how many scopes the log names at once: one member may take thousands with it.
-const mostNamed = 100
-
-// mayName reports whether the log may name another breach. Others are only counted, because every shard of a long queue is one.
-func (h *history) mayName() bool {
-	if h.names == nil {
-		h.names = rate.NewLimiter(mostNamed/5, mostNamed)
-	}
-	return h.names.Allow()
+	return found, len(h.vacancies)+len(h.delayed)+len(h.starting) > 0
 }
 
 // lingers is how long a leader may take to hand a scope over before the log tells of it.
 const lingers = 10 * time.Second
 
-// tellLingering logs leaders that were asked to hand over and do not let go, but for those that it told of
-// before. It returns them all: their fences by scope.
-func (m *Metrics) tellLingering(asked []registry.ScopeStatus, told map[string]uint64) (now map[string]uint64) {
-	now = map[string]uint64{}
+// lingerer is a leadership that has been logged at a level.
+type lingerer struct {
+	fence uint64
+	level slog.Level
+}
+
+// tellLingering logs the leaders that are slow to hand over: once as a warning, because a drain waits for loads and for work to
+// stop, and later once as an error. It returns what the next call needs as told.
+func (m *Metrics) tellLingering(ctx context.Context, asked []registry.ScopeStatus, told map[lingerer]bool) (now map[lingerer]bool) {
+	now = map[lingerer]bool{}
 	for _, s := range asked {
 		since := time.Since(time.Unix(0, s.Ask.Since))
 		if since < lingers || s.Ask.Preparing {
 			continue
 		}
-		if now[s.Spec.Id] = s.Leader.Fence; told[s.Spec.Id] != s.Leader.Fence {
-			m.o.Logger.Error("leader has not released a scope that it was asked to hand over", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
+		l := lingerer{s.Leader.Fence, slog.LevelWarn}
+		if since > lingers+startGrace {
+			l.level = slog.LevelError
+		}
+		if now[l] = true; !told[l] {
+			m.o.Logger.Log(ctx, l.level, "leader has not released a scope that it was asked to hand over", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
 				"command", "omnirelay mesh leaders evict --scope "+s.Spec.Id)
 		}
 	}
@@ -155,26 +163,19 @@ func (m *Metrics) tellLingering(asked []registry.ScopeStatus, told map[string]ui
 // It looks once in an interval while either is under way, and else sleeps until the channel that
 // changed returned is closed, as the next change of the registry does.
 func (m *Metrics) WatchWindow(ctx context.Context, interval time.Duration, changed func() <-chan struct{}) {
-	var lingering map[string]uint64
+	var lingering map[lingerer]bool
 	for tick := time.Tick(interval); ctx.Err() == nil; {
 		next := changed()
 		var asked []registry.ScopeStatus
-		var found []vacancy
+		var found []breach
 		var pending bool
 		m.o.View(func(g *registry.Registry, s replica.Status) {
 			asked = g.HandOvers(mostNamed)
 			m.history.catchUp(g, s)
 			found, pending = m.history.overdue(g, m.o.MaxElectionWindow)
 		})
-		lingering = m.tellLingering(asked, lingering)
-		m.breaches.Add(float64(len(found)))
-		breaches := len(found)
-		if found = slices.DeleteFunc(found, func(v vacancy) bool { return !v.named }); breaches > len(found) {
-			m.o.Logger.Error(moreUnledTooLong, "scopes", breaches-len(found))
-		}
-		for _, v := range found {
-			m.o.Logger.Error(unledTooLong, "scope", v.scope, "unled", time.Since(v.since), "maxElectionWindow", m.o.MaxElectionWindow)
-		}
+		lingering = m.tellLingering(ctx, asked, lingering)
+		m.reportBreaches(ctx, found)
 		if !pending && len(asked) == 0 {
 			await(ctx, next)
 		}

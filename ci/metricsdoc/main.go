@@ -21,6 +21,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -43,6 +44,23 @@ max(mesh_leadership_scopes{state="unled"} and on(instance) mesh_leadership_ready
 Every node counts every election, so aggregate such counters with ` + "`max`, not `sum`" + `. Series whose label values are listed
 here exist from startup, with the value 0. Nodes also export the standard ` + "`go_*` and `process_*`" + ` metrics.
 See [observability](../operate/monitoring.md) for scrape settings, alerts and a dashboard.
+
+## Unserved scopes
+
+A scope is unserved if it needs a leader and has none, if its leader has not opened it yet, or if it is in a crash loop. The
+time runs on across retries, changes of state and restarts of nodes. For a shard, only a successful open resets it.
+
+| State | Meaning |
+|---|---|
+| loading | The scope is being opened, or waits for its turn. No attempt has failed. |
+| vacant | No candidate can lead it. |
+| failing | A load has failed since it was last served, or its leaders keep crashing. |
+
+Leaders that report no opens are in a crash loop once they have failed for a minute, each within a minute of its election.
+The loop ends when a leader lasts a minute, or stops in order. Idle and cordoned scopes need no leader. An undeclared lock
+counts as idle an hour after its holder died, unless somebody waits for it.
+
+Before protocol 10, each retry restarts the time, and crash loops and locks are not recognised.
 `
 
 // sections are the tables of the page. A metric belongs to the last one whose prefix it has.
@@ -64,6 +82,10 @@ var openLabels = map[string][]string{
 	"mesh_leadership_vacancies":                 {"set", "reason"},
 	"mesh_leadership_set_shards":                {"set", "state"},
 	"mesh_leadership_process_shards":            {"set", "process", "state"},
+	"mesh_leadership_set_unserved_seconds":      {"set"},
+	"mesh_leadership_set_unserved_shards":       {"set"},
+	"mesh_leadership_scope_unserved_seconds":    {"scope", "state"},
+	"mesh_leadership_node_reachable":            {"peer", "stage"},
 	"mesh_leadership_process_scopes":            {"process"},
 
 	"mesh_leadership_bulk_caller_busy_ratio": {"caller"},
@@ -116,7 +138,9 @@ func reference() (string, error) {
 	}
 	m := telemetry.NewMetrics(telemetry.Options{
 		Logger: slog.New(slog.DiscardHandler), LeaderSeries: 1, Store: true, CertificateEnds: time.Now,
-		View: func(f func(*registry.Registry, replica.Status)) { f(g, replica.Status{}) },
+		View: func(f func(*registry.Registry, replica.Status)) {
+			f(g, replica.Status{Nodes: []log.NodeProgress{{ID: 1}}})
+		},
 	})
 	m.WatchTrust(func() []trust.Problem { return nil })
 	m.WatchGossip(func() gossip.Stats { return gossip.Stats{} })

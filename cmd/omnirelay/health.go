@@ -54,7 +54,7 @@ func (a *asker) health(ctx context.Context) error {
 	if !a.forPrograms() {
 		show = a.showHealth
 	}
-	if err := show(views, verdict); err != nil || len(verdict.Troubles) == 0 {
+	if err := show(views, verdict); err != nil || verdict.State == health.Healthy {
 		return err
 	}
 	return &exitCode{code: exitFailed}
@@ -138,11 +138,9 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 	if err := a.table(t); err != nil {
 		return err
 	}
-	if best != nil && !a.onlyNodes {
-		old := ""
-		if best.GetStale() != "" {
-			old = fmt.Sprintf(" (possibly stale: from %s at revision %d)", best.GetNode(), best.GetRevision())
-		}
+	if !verdict.Known && !a.onlyNodes {
+		fmt.Fprintln(a.out, "\nscopes, jobs and members: unknown")
+	} else if !a.onlyNodes {
 		members := "" // earlier releases count them by gossip, which may be off
 		if best.GetMembers() > 0 {
 			members = fmt.Sprintf("; %s, %d healthy", plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers())
@@ -155,7 +153,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 			idle += " or cordoned"
 		}
 		led := best.GetScopes() - best.GetVacantScopes() - best.GetIdleScopes()
-		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s%s\n", plural(best.GetScopes(), "scope"), led, idle, members, old)
+		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s\n", plural(best.GetScopes(), "scope"), led, idle, members)
 		if n := best.GetProcesses(); n > 0 {
 			fmt.Fprintf(a.out, "%s, %d healthy%s\n", plural(n, "process"), n-best.GetAilingProcessCount(), cordonedText(best))
 		}

@@ -5851,7 +5851,7 @@ type Scope struct {
 	// The scope is on demand, and its current or latest leader won it as a lock. No election reads this field or the next two,
 	// which are all since version 10.
 	Lock bool `protobuf:"varint,26,opt,name=lock,proto3" json:"lock,omitempty"`
-	// Since when the scope has not been served, in Unix nanoseconds; 0: not recorded.
+	// Since when the scope has not been served, in Unix nanoseconds; 0: since vacant_since_ns.
 	UnservedSinceNs int64 `protobuf:"varint,27,opt,name=unserved_since_ns,json=unservedSinceNs,proto3" json:"unserved_since_ns,omitempty"`
 	// How many leaderships have failed since then.
 	FailedAttempts uint32 `protobuf:"varint,28,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`

@@ -43,7 +43,9 @@ type CensusEntry struct {
 	Leader     *logpb.Session // nil if it is vacant
 	OpeningFor time.Duration  // how long the leader has been opening the shard
 	Vacancy    Vacancy
-	Idle       bool // see [Registry.Idle]
+	Idle       bool   // see [Registry.IdleAt]
+	Unserved   bool   // it is neither idle nor cordoned, and is vacant, not yet open or in a crash loop
+	Outage     Outage // set if it is unserved
 }
 
 // Status describes the scope, including why it is vacant.
@@ -73,6 +75,10 @@ func (c *Census) Each(visit func(*CensusEntry)) {
 				index = c.indexCandidacies()
 			}
 			e.Vacancy, e.Idle = c.whyVacant(&sc, index), c.idle[p.Spec.Id] != nil || c.kept[p.Spec.Id] != nil
+			e.Idle = e.Idle || longDeadLock(p, c.diagnosis.wallNs) && !index.named[p.Spec.Id]
+		}
+		if !e.Idle && c.cordons[p.Spec.Id] == nil {
+			e.Outage, e.Unserved = outageOf(e.Scope, c.diagnosis.wallNs)
 		}
 		visit(&e)
 	}

@@ -530,6 +530,7 @@ func (g *Registry) vacate(sc *scope, kind core.EventKind, reason string) {
 		g.outcome.Unfilled = true
 	}
 	g.edit(sc)
+	g.trackOutage(sc, kind == core.EventExpired && reason != core.ReasonMoved || g.workFailed(sc))
 	g.record(kind, sc, leader, reason)
 	g.countLoss(sc, kind, reason)
 	g.countSpread(sc, -1)

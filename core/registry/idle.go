@@ -83,6 +83,7 @@ func (g *Registry) wake(sc *scope) {
 	if g.Idle(sc.Spec.Id) && !sc.cordoned {
 		g.edit(sc)
 		sc.VacantSinceNs = g.entry.WallNs
+		sc.endOutage()
 	}
 }
 

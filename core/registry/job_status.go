@@ -83,6 +83,19 @@ func (l *JobListing) Scopes(after string, n int) []string {
 	return ids.sorted()
 }
 
+// ByHealth separates the jobs that have a problem at wallNs, a time in Unix nanoseconds, from the others.
+func (l *JobListing) ByHealth(wallNs int64) (troubled, others *JobListing) {
+	troubled, others = &JobListing{}, &JobListing{}
+	for _, job := range l.jobs {
+		into := others
+		if len(JobHistory{job: job}.Problems(wallNs)) > 0 {
+			into = troubled
+		}
+		into.jobs = append(into.jobs, job)
+	}
+	return troubled, others
+}
+
 // Steadiest returns n jobs that have run, chosen so that the choice changes little while one-off jobs come and go:
 // the recurring jobs that ran last, and then the oldest of the others.
 func (l *JobListing) Steadiest(n int) (chosen []JobStatus) {

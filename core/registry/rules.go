@@ -170,6 +170,8 @@ const (
 	reportedFailures rule = version10
 	// markedLocks records whether an on-demand scope was won as a lock.
 	markedLocks rule = version10
+	// outageClocks records since when a scope has not been served, and how many attempts have failed.
+	outageClocks rule = version10
 )
 
 // follows reports whether a rule is active.

@@ -50,6 +50,7 @@ func (g *Registry) endLeaderships(s *session, kind core.EventKind, reason string
 
 func (g *Registry) orphan(sc *scope) {
 	g.edit(sc)
+	g.trackOutage(sc, true)
 	g.countShare(sc, -1)
 	sc.countShard(-1)
 	g.rememberOwner(sc, core.EventExpired)

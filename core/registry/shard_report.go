@@ -88,6 +88,7 @@ func (g *Registry) markOpened(c *logpb.Resign) {
 		g.edit(sc)
 		g.countShare(sc, -1)
 		g.setOpening(sc, false)
+		sc.endOutage()
 		g.countShare(sc, 1)
 	}
 }

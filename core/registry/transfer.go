@@ -314,6 +314,9 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot, lapsed bool) {
 func (g *Registry) stepDown(sc *scope, reason string, ballot *ballot) {
 	leader := sc.leader
 	failed := g.countFailedOpen(sc)
+	if failed && !g.workFailed(sc) { // otherwise vacate counts it
+		g.countFailedAttempt(sc)
+	}
 	sc.ResignedBy = leader.Id
 	sc.Returned = false
 	g.vacate(sc, core.EventSteppedDown, reason)

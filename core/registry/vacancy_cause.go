@@ -11,13 +11,16 @@ import (
 
 // This file says why scopes are vacant. It examines the candidates of each slate once, and holds no election.
 
+// unknownWall stands for the time if a caller gives none. Every wait for an election is over by then.
+const unknownWall = math.MaxInt64
+
 // ExplainVacancies sets the fields Vacancy and Idle of the scopes without a leader. It removes the expired leader of an orphan.
 func (g *Registry) ExplainVacancies(scopes []ScopeStatus) {
-	g.ExplainVacanciesAt(scopes, math.MaxInt64)
+	g.ExplainVacanciesAt(scopes, unknownWall)
 }
 
 // ExplainVacanciesAt is like [Registry.ExplainVacancies], but a shard that must still wait at wallNs, a time in Unix nanoseconds,
-// is not queued.
+// is not queued, and Idle follows [Registry.IdleAt].
 func (g *Registry) ExplainVacanciesAt(scopes []ScopeStatus, wallNs int64) {
 	if !slices.ContainsFunc(scopes, func(s ScopeStatus) bool { return !s.Led || s.Orphaned }) {
 		return
@@ -31,7 +34,7 @@ func (g *Registry) ExplainVacanciesAt(scopes []ScopeStatus, wallNs int64) {
 		if !scopes[i].Led {
 			sc := g.scopes[scopes[i].Spec.Id]
 			scopes[i].Vacancy = d.whyVacant(sc, d.contendersFor(sc, &g.slates, &barred), g.pooled(sc), g.sets[sc.set])
-			scopes[i].Idle = g.Idle(sc.Spec.Id)
+			scopes[i].Idle = g.IdleAt(sc.Spec.Id, wallNs)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Ti
 	} else if wait > 0 {
 		return []Trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
 	}
-	return slices.Concat(a.outageTroubles(status), a.workerTroubles(status), a.handOverTroubles(status, now))
+	return slices.Concat(a.outageTroubles(status, now), a.workerTroubles(status), a.handOverTroubles(status, now))
 }
 
 // outage is a trouble that keeps a number of scopes from being served.
@@ -49,7 +49,7 @@ type outage struct {
 }
 
 // outageTroubles reports each cause once for each set, and once for all other scopes. The largest outage comes first.
-func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse) (all []Trouble) {
+func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
 	listed := status.GetVacancies()
 	if len(status.GetSets()) > 0 { // nodes before 0.8 summarize no sets
 		listed = status.GetOtherVacancies()
@@ -60,12 +60,13 @@ func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse) (all []Tro
 		outages = append(outages, outage{a.vacancyTrouble(scopes), len(scopes)})
 	}
 	for _, s := range status.GetSets() {
-		outages, more = append(outages, a.setOutages(s)...), more-int(s.GetVacant()+s.GetQueued())
+		outages, more = append(outages, a.setOutages(s, now)...), more-int(s.GetVacant()+s.GetQueued())
 	}
 	if more > 0 && len(groups) == 1 && len(listed) > 1 { // the others probably have the same cause, but the status does not say
 		outages[0].What += fmt.Sprintf("; another %s no leader either", count(more, "scope has", "scopes have"))
 		outages[0].scopes, more = len(listed)+more, 0
 	}
+	outages = append(a.failingOutages(status, now), outages...)
 	slices.SortStableFunc(outages, func(a, b outage) int { return cmp.Compare(b.scopes, a.scopes) })
 	for _, o := range outages {
 		all = append(all, o.Trouble)

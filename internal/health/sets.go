@@ -12,24 +12,27 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
+// longOutage is how long a shard may be unserved before even a load that has just begun is a trouble.
+const longOutage = time.Minute
+
 // Set is the health of one set of shards.
 type Set struct {
 	Name string `json:"name"`
 	// Text is such as "60 of 64 shards open, 4 queued; 3 processes lead 20 each".
 	Text string `json:"text"`
-	// Outage counts the vacant, queued and stalled shards.
+	// Outage is [summary.Outage].
 	Outage uint32 `json:"outage"`
 	// Unopened counts the opening and stalled shards.
 	Unopened uint32 `json:"unopened"`
 }
 
 func (v *Verdict) describeSets(status *controlpb.ReadStatusResponse) {
-	stale := ""
-	if status.GetStale() != "" {
-		stale = " (possibly stale)"
-	}
 	for _, s := range status.GetSets() {
-		v.Sets = append(v.Sets, Set{s.GetName(), statesText(s) + sharesText(s) + stale, summary.Outage(s), s.GetOpening() + s.GetStalled()})
+		if !v.Known {
+			v.Sets = append(v.Sets, Set{Name: s.GetName(), Text: "unknown, because no node is ready"})
+			continue
+		}
+		v.Sets = append(v.Sets, Set{s.GetName(), statesText(s) + sharesText(s), summary.Outage(s), s.GetOpening() + s.GetStalled()})
 	}
 	if int(status.GetSetCount()) > len(v.Sets) {
 		v.Notes = append(v.Notes, fmt.Sprintf("%d of %s sets of shards are shown, with the largest outages first", len(v.Sets), number(status.GetSetCount())))
@@ -66,12 +69,19 @@ func sharesText(s *controlpb.SetStatus) string {
 }
 
 // setOutages reports each cause once for a set.
-func (a Advisor) setOutages(s *controlpb.SetStatus) (all []outage) {
+func (a Advisor) setOutages(s *controlpb.SetStatus, now time.Time) (all []outage) {
 	for _, c := range s.GetCauses() {
 		all = append(all, outage{a.causeTrouble(s, c), int(c.GetShards())})
 	}
 	if s.GetStalled() > 0 {
 		all = append(all, outage{a.stallTrouble(s), int(s.GetStalled())})
+	}
+	// A shard that is passed on before each load ends is neither vacant nor stalled, and no attempt has failed.
+	if since := s.GetUnservedSince(); summary.Outage(s) == 0 && since != nil && now.Sub(since.AsTime()) > longOutage {
+		all = append(all, outage{Trouble{
+			setSubject(s, s.GetOpening(), "is", "are") + " still opening; the outage began " + a.when(since.AsTime(), now),
+			"wait for the loads, and do not move the shards meanwhile; " + a.command("mesh", "leaders", "status", "--scope", patternOf(s)) + " marks them",
+		}, int(s.GetOpening())})
 	}
 	return all
 }

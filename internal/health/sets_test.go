@@ -1,7 +1,9 @@
 package health
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/encoding/prototext"
 
@@ -56,7 +58,24 @@ func TestALostZoneIsCountedBeyondTheListedProcesses(t *testing.T) {
 
 func TestAStaleSummarySaysSo(t *testing.T) {
 	v := Advisor{}.Judge([]View{{Name: "a", Status: parseStatus(t, `stale: "no registrar" sets {shards: 2 open: 2}`)}}, noon)
-	if got := v.Sets[0].Text; got != "2 of 2 shards open (possibly stale)" {
+	if got := v.Sets[0].Text; got != "unknown, because no node is ready" || v.Known {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestAnOutageLastsWhileTheNextLeaderTries(t *testing.T) {
+	since := fmt.Sprintf("{seconds: %d}", noon.Add(-3*time.Minute).Unix())
+	for status, want := range map[string]string{
+		`sets {name: "a" shards: 2 opening: 1 failing {count: 1 examples: "shard/a/1" attempts: 20 since ` + since + `}}`: "began 3 minutes ago, and 20 attempts",
+		`sets {name: "a" shards: 2 opening: 1 unserved_since ` + since + `}`:                                              "a: 1 of 2 shards is still opening",
+		`other_failing {count: 1 examples: "global-control"}`:                                                             "global-control is not served",
+	} {
+		wantTroubles(t, parseStatus(t, status), want)
+	}
+}
+
+func TestAClusterWithoutShardsOrJobsIsHealthy(t *testing.T) {
+	if v := wantTroubles(t, parseStatus(t, "")); v.State != Healthy || !v.Known {
+		t.Errorf("got %+v", v)
 	}
 }

@@ -34,6 +34,8 @@ type Verdict struct {
 	At      time.Time `json:"at"`
 	State   State     `json:"state"`
 	Nodes   []Node    `json:"nodes"`
+	// Known is true if a ready node has answered. Otherwise the state of scopes, jobs and members is unknown.
+	Known bool `json:"known"`
 	// Sets has the largest outage first.
 	Sets []Set `json:"sets,omitempty"`
 	// Troubles lists causes before their consequences.
@@ -92,6 +94,7 @@ func (a Advisor) renew(file string) string {
 func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	best := Freshest(views)
 	v := &Verdict{Cluster: best.GetClusterId(), At: now, Nodes: []Node{}, Troubles: []Trouble{}, Notes: []string{}}
+	v.Known = best != nil && best.GetStale() == ""
 	views = v.withoutRemoved(views, best)
 	if t := a.Majority(views); t != nil {
 		v.add(*t)
@@ -132,7 +135,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		a.judgeRegistry(v, best)
 	}
 	switch {
-	case best == nil || best.GetStale() != "" || slices.ContainsFunc(views, func(v View) bool { return v.Unwritable != "" }):
+	case !v.Known || slices.ContainsFunc(views, func(v View) bool { return v.Unwritable != "" }):
 		v.State = Unavailable
 	case len(v.Troubles) > 0:
 		v.State = Degraded
@@ -144,7 +147,9 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 
 // judgeRegistry adds the troubles of scopes, jobs and members.
 func (a Advisor) judgeRegistry(v *Verdict, best *controlpb.ReadStatusResponse) {
-	v.describeSets(best)
+	if v.describeSets(best); !v.Known {
+		return
+	}
 	v.add(a.scopeTroubles(best, v.At)...)
 	if wait := best.GetElectionWait().AsDuration(); wait > 0 && v.Cluster == core.DirectCluster && best.GetProcesses() == 0 {
 		v.Notes = append(v.Notes, fmt.Sprintf("the store restarted or failed over; elections resume once a copy has waited %v", wait))

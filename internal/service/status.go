@@ -33,10 +33,7 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 	var census *registry.Census
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		jobs, census = g.ListJobs(), g.Census(time.Now().UnixNano())
-		_, scopes, vacant := g.Count()
-		vacant += g.Orphans()
-		answer.Stale, answer.Revision, answer.Scopes, answer.VacantScopes = st.NotReadyReason, g.Revision(), uint32(scopes), uint32(vacant-g.IdleScopes())
-		answer.IdleScopes = uint32(g.IdleScopes())
+		answer.Stale, answer.Revision = st.NotReadyReason, g.Revision()
 		if g.Wait() > 0 {
 			answer.ElectionWait = durationpb.New(g.Wait())
 		}
@@ -80,25 +77,42 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 	}
 }
 
+// addPeers adds the members to a status. Those that have failed come first, so that a large drain does not hide them.
 func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {
 	cordoned := g.Cordoned()
+	var failed, others []string
 	for _, id := range knownMembers(g, gossip) {
 		answer.Members++
-		if _, out := slices.BinarySearch(cordoned, id); !out && memberHealth(g, id, gossip[id].GetStatus()) == core.HealthAlive.String() {
-			continue
+		_, out := slices.BinarySearch(cordoned, id)
+		switch health := memberHealth(g, id, gossip[id].GetStatus()); {
+		case health == core.HealthSuspect.String(), health == core.HealthDead.String():
+			failed = append(failed, id)
+		case out, health != core.HealthAlive.String():
+			others = append(others, id)
 		}
-		answer.AilingMembers++
-		if len(answer.Ailing) < maxAiling {
-			answer.Ailing = append(answer.Ailing, peerOf(g, id, gossip[id]))
-		}
+	}
+	ailing := slices.Concat(failed, others)
+	answer.AilingMembers = uint32(len(ailing))
+	for _, id := range ailing[:min(len(ailing), maxAiling)] {
+		answer.Ailing = append(answer.Ailing, peerOf(g, id, gossip[id]))
 	}
 }
 
 // addProcesses adds the processes and the drained zones to a status. Sessions with the same name count as one process.
+// Unresponsive processes come first.
 func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
 	sessions := g.Sessions()
 	ailing := map[[2]string]bool{} // by member and process
-	for _, session := range sessions {
+	var silent, alive []int
+	for i, session := range sessions {
+		if sessionHealth(session) == core.HealthAlive {
+			alive = append(alive, i)
+		} else {
+			silent = append(silent, i)
+		}
+	}
+	for _, i := range slices.Concat(silent, alive) {
+		session := sessions[i]
 		id := [2]string{session.MemberID, session.Process}
 		if ailing[id] {
 			continue

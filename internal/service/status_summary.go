@@ -12,7 +12,7 @@ import (
 // maxShares is how many shares of processes a status has, over all sets.
 const maxShares = 2000
 
-// addSummary adds the sets, vacancies and troubled workers to a status. The caller must not hold the registry.
+// addSummary adds the counts of scopes, the sets, vacancies and troubled workers to a status. The caller must not hold the registry.
 func (s *Server) addSummary(census *registry.Census, answer *controlpb.ReadStatusResponse) {
 	vacancies := summary.First{N: maxAiling, Order: strings.Compare}
 	others := summary.First{N: maxAiling, Order: summary.ByImportance}
@@ -24,6 +24,9 @@ func (s *Server) addSummary(census *registry.Census, answer *controlpb.ReadStatu
 			others.Add(e)
 		}
 	})
+	answer.Scopes, answer.VacantScopes, answer.IdleScopes = uint32(sum.Led+sum.Unled+sum.Idle), uint32(sum.Unled), uint32(sum.Idle)
+	_, rest := sum.OtherUnserved(0)
+	answer.OtherFailing = rest.FailingProto()
 	sum.LimitShares(maxShares)
 	answer.Sets, answer.SetCount = sum.Sets, uint32(sum.SetCount)
 	answer.Vacancies, answer.OtherVacancies = s.vacancyProtos(vacancies.Sorted()), s.vacancyProtos(others.Sorted())

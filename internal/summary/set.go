@@ -16,11 +16,15 @@ import (
 // setTally counts the shards of one set.
 type setTally struct {
 	*controlpb.SetStatus
-	shares  map[*Process]*controlpb.ProcessShare
-	longest time.Duration // of the stalled shards
+	shares   map[*Process]*controlpb.ProcessShare
+	longest  time.Duration // of the stalled shards
+	unserved Unserved
 }
 
 func (s *setTally) add(e *registry.CensusEntry, leader *Process) {
+	if e.Unserved {
+		s.unserved.add(unservedScope(e))
+	}
 	switch s.Shards++; {
 	case leader != nil:
 		s.addLed(e, leader)
@@ -91,6 +95,7 @@ func (s *setTally) finish() *controlpb.SetStatus {
 	if s.longest > 0 {
 		s.StalledFor = durationpb.New(s.longest)
 	}
+	s.UnservedSince = s.unserved.total().since()
 	return s.SetStatus
 }
 

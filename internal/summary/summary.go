@@ -28,12 +28,19 @@ type Summary struct {
 	// Sets has at most [MaxSets] items, with the largest outage first.
 	Sets     []*controlpb.SetStatus
 	SetCount int
+	// Unserved has the outages of those sets, by name.
+	Unserved map[string]*Unserved
+	// Led, Unled and Idle count all scopes. See [registry.Registry.IdleAt].
+	Led, Unled, Idle int
 	// Others counts the vacancies outside sets, by cause.
 	Others map[string]int
 	// Processes lists those that lead any scope, with the busiest first.
 	Processes []*Process
 	// WithoutRoom is [registry.Registry.ShardsWithoutRoom].
 	WithoutRoom int
+
+	otherUnserved []UnservedScope
+	omittedSets   Unserved
 }
 
 // Process is a process that leads scopes. Sessions with the same name count as one process.
@@ -48,17 +55,35 @@ func Of(census *registry.Census, visit func(*registry.CensusEntry)) *Summary {
 	t.Others = map[string]int{}
 	census.Each(func(e *registry.CensusEntry) { t.add(e); visit(e) })
 
-	sets := slices.SortedFunc(maps.Values(t.sets), func(a, b *setTally) int {
-		return cmp.Or(cmp.Compare(Outage(b.SetStatus), Outage(a.SetStatus)), cmp.Compare(b.Shards, a.Shards), cmp.Compare(a.Name, b.Name))
-	})
-	for _, set := range sets[:min(len(sets), MaxSets)] {
-		t.Sets = append(t.Sets, set.finish())
-	}
-	t.SetCount = len(sets)
+	t.finishSets()
 	t.Processes = slices.SortedFunc(maps.Values(t.byName), func(a, b *Process) int {
 		return cmp.Or(cmp.Compare(b.Scopes, a.Scopes), cmp.Compare(a.Member, b.Member), cmp.Compare(a.Name, b.Name))
 	})
 	return &t.Summary
+}
+
+// finishSets keeps the sets that have problems, and among too many of those the ones with the oldest outages.
+func (t *tally) finishSets() {
+	for _, set := range t.sets {
+		set.Failing = set.unserved.FailingProto()
+	}
+	sets := slices.SortedFunc(maps.Values(t.sets), func(a, b *setTally) int {
+		return cmp.Or(cmp.Compare(min(Outage(b.SetStatus), 1), min(Outage(a.SetStatus), 1)),
+			cmp.Compare(b.unserved.longest(), a.unserved.longest()), byOutage(a.SetStatus, b.SetStatus))
+	})
+	t.SetCount, t.Unserved = len(sets), map[string]*Unserved{}
+	for i, set := range sets {
+		if i < MaxSets {
+			t.Sets, t.Unserved[set.Name] = append(t.Sets, set.finish()), &set.unserved
+		} else {
+			t.omittedSets.merge(&set.unserved)
+		}
+	}
+	slices.SortFunc(t.Sets, byOutage)
+}
+
+func byOutage(a, b *controlpb.SetStatus) int {
+	return cmp.Or(cmp.Compare(Outage(b), Outage(a)), cmp.Compare(b.Shards, a.Shards), cmp.Compare(a.Name, b.Name))
 }
 
 // LimitShares keeps at most n shares in all, and returns how many it has dropped. A large set cannot crowd out a small one.
@@ -71,8 +96,10 @@ func (s *Summary) LimitShares(n int) (dropped int) {
 	return dropped
 }
 
-// Outage counts the shards of a set that are a problem.
-func Outage(s *controlpb.SetStatus) uint32 { return s.GetVacant() + s.GetQueued() + s.GetStalled() }
+// Outage counts the shards of a set that are a problem. Failing shards can be in any state, so with them it is a lower bound.
+func Outage(s *controlpb.SetStatus) uint32 {
+	return max(s.GetVacant()+s.GetQueued()+s.GetStalled(), s.GetFailing().GetCount())
+}
 
 // SetOf returns the set of a scope. It is empty for a scope outside sets.
 func SetOf(scope string) string {
@@ -109,16 +136,26 @@ type tally struct {
 
 func (t *tally) add(e *registry.CensusEntry) {
 	var leader *Process
-	if e.Leader != nil {
+	switch {
+	case e.Leader != nil:
 		leader = t.processOf(e.Leader)
 		leader.Scopes++
-	} else if e.Vacancy.Reason == registry.VacantAtCapacity {
+		t.Led++
+	case e.Idle:
+		t.Idle++
+	default:
+		t.Unled++
+	}
+	if e.Vacancy.Reason == registry.VacantAtCapacity {
 		t.WithoutRoom++
 	}
 	name := SetOf(e.Scope.Spec.Id)
 	if name == "" {
 		if leader == nil && !e.Idle {
 			t.Others[Cause(e.Vacancy)]++
+		}
+		if e.Unserved {
+			t.otherUnserved = append(t.otherUnserved, unservedScope(e))
 		}
 		return
 	}

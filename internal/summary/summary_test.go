@@ -83,11 +83,11 @@ func TestEachSetIsCountedByStateCauseAndProcess(t *testing.T) {
 	m.declare("billing", 3)
 
 	s := summary.Of(m.Census(1+int64(time.Minute)), ignore)
-	m.wantSet(s.Sets[0], `name: "c" shards: 1000 vacant: 1000
+	m.wantSet(s.Sets[0], `name: "c" unserved_since {nanos: 1} shards: 1000 vacant: 1000
 		causes {reason: "nobody-stands" shards: 1000 examples: ["shard/c/0000", "shard/c/0001", "shard/c/0002"]}`)
-	m.wantSet(s.Sets[1], `name: "b" shards: 2 stalled: 2 processes: 1 smallest_share: 2 largest_share: 2 shares {member_id: "w" process: "hung" stalled: 2}
+	m.wantSet(s.Sets[1], `name: "b" unserved_since {nanos: 1} shards: 2 stalled: 2 processes: 1 smallest_share: 2 largest_share: 2 shares {member_id: "w" process: "hung" stalled: 2}
 		stalled_processes: 1 stalled_examples: ["shard/b/0000", "shard/b/0001"] stalled_for {seconds: 60}`)
-	m.wantSet(s.Sets[2], `name: "a" shards: 9 open: 8 queued: 1 processes: 1 smallest_share: 8 largest_share: 8
+	m.wantSet(s.Sets[2], `name: "a" unserved_since {nanos: 1} shards: 9 open: 8 queued: 1 processes: 1 smallest_share: 8 largest_share: 8
 		shares {member_id: "w" process: "good" open: 8} causes {reason: "queued" shards: 1 examples: "shard/a/0008"}`)
 	if got := fmt.Sprint(s.Others, *s.Processes[0], *s.Processes[1]); got != "map[nobody-stands:3] {w good 8} {w hung 2}" {
 		t.Errorf("got the other vacancies and the processes %s", got)

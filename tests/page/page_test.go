@@ -177,6 +177,8 @@ func TestThePageOfACluster(t *testing.T) {
 	// The verdict is still there when the majority is gone.
 	dev.KillNode(dev.Cluster.Others(dev.Cluster.Node(to))[0].ID)
 	b.await("a lost majority", text("#verdict")+`.startsWith('unavailable') && `+text("#troubles")+`.startsWith('only 1 of 3 nodes answer')`)
+	b.await("unknown figures", text("#vacant")+` === '?' && `+text("#body")+`.includes('unknown; was') && !document.querySelector('#members .good') && `+
+		`!document.querySelector('#map').checkVisibility() && !`+text("#set-lines")+`.includes('open')`)
 	b.picture("outage")
 }
 
