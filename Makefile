@@ -16,19 +16,18 @@ FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
 FROM =
-SKIP_RACED =
 SKIP_SWARM =
 RACED_SEEDS = 0..2
 
 # Many tests wait for timers, so more packages run at once than there are CPUs.
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
 
-# make lint does the vetting. The compiler and the linker yield to the tests, some of which hold real leases.
-TOOLEXEC ?= nice
+# make lint does the vetting.
+TOOLEXEC ?= '$(CURDIR)/ci/toolexec'
 TEST_FLAGS = -count=1 -vet=off -toolexec "$(TOOLEXEC)"
 
 # Lists of packages name what they leave out, so that a new directory is tested without a change here.
-PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e ./...))
+PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{.ImportPath}}{{end}}' ./...))
 except = $(filter-out $(foreach directory,$(1),./$(directory) ./$(directory)/%),$(PACKAGES))
 
 # The simulator's tests compute for minutes and compile the core again with injected bugs. make sim runs them.
@@ -43,10 +42,17 @@ RACED = $(filter ./internal/%,$(PACKAGES)) $(call except,$(NO_RACE) internal)
 # These tests of tests/direct run crowds or long outages, which take minutes under the race detector.
 TOO_LONG_TO_RACE = Cron|Crowd|Hundreds|BeyondTheLimit|WaitingJobs|KilledWaiters|Minutes|WrongDate|Starve|ColdStart|NewMachine
 
-# make test SKIP_RACED=1 leaves out what make test-race tests. It keeps the packages with files that the race detector
-# does not build, and adapters/fence, whose tests need goroutines that run at the same time.
-UNRACED = ./adapters/fence $(patsubst %/,./%,$(dir $(shell grep -rlx --include='*.go' '//go:build !race' adapters internal)))
-SKIPPED = $(if $(SKIP_RACED),$(filter-out $(UNRACED),$(RACED)))
+# The parts of ci/slow-tests.txt: whole packages, the packages of single tests, and a pattern for those tests.
+slow = $(shell awk '/^[a-z]/ && NF == $(1) {print $(2)}' ci/slow-tests.txt | uniq $(3))
+SLOW_PACKAGES = $(call slow,1,"./" $$1)
+PARTLY_SLOW = $(call slow,2,"./" $$1)
+SLOW_TESTS = '^($(call slow,2,$$2,| paste -sd '|' -))$$'
+
+# core gives the first result quickly. The others wait longest, so they start early and the rest uses the CPUs meanwhile.
+FIRST = ./core ./adapters/gossip ./adapters/node ./tests/cluster ./tests/acceptance
+
+# Tests make much garbage and keep little. The Make of macOS ignores .SHELLFLAGS, so the pipe needs its own pipefail.
+run_tests = set -o pipefail; GOGC=400 go test $(TEST_FLAGS) -json -short -p $(call cpus_plus,2) -parallel 6 -timeout 45m $(1) | go run ./ci/testreport
 
 # Packages with tests that need what ci/setup installs, apart from those of tests/.
 SETUP = $(shell ci/test-stores --packages)
@@ -75,12 +81,16 @@ demo: ## Run a sharded service while its coordinator and workers are paused and 
 generate: ## Regenerate the protobuf code and the reference pages
 	ci/generate
 
-# tests/cluster waits longest, so it starts first and the other packages use the CPUs meanwhile.
-# The gate sets SKIP_SWARM=1, because it replays the same seeds.
 .PHONY: test
-test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
-	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
-	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 45m $(if $(SKIP_SWARM),-skip '^TestSwarm$$') ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
+test: ## Run the quick tests, including real clusters and a few seeds of the simulator; needs only Go
+	@$(call run_tests,-skip $(SLOW_TESTS) $(FIRST) $(filter-out $(SLOW_PACKAGES),$(call except,$(SIMULATOR))))
+	@for log in raft cas direct; do GOGC=400 go run ./cmd/simrun swarm --log $$log --seeds 1..2 || exit; done
+
+# The gate sets SKIP_SWARM=1, because it replays the same seeds.
+.PHONY: test-slow
+test-slow: ## Run the tests in ci/slow-tests.txt, which make test skips; needs only Go
+	@$(call run_tests,-run $(SLOW_TESTS) ./tests/cluster $(PARTLY_SLOW))
+	@$(call run_tests,$(if $(SKIP_SWARM),-skip '^TestSwarm$$') $(SLOW_PACKAGES))
 
 .PHONY: test-large
 test-large: ## Run the tests of the largest registries, which make test skips

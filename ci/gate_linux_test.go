@@ -20,18 +20,20 @@ var (
 	racedInGate = []string{"adapters/client", "adapters/host"}
 )
 
-// ci/full must run every test, and .ci/run its share of them.
+// ci/full must run every test, also with --changed after a change to its file, and .ci/run its share of them.
 // The log lists the commands that run each test: go test -v -run TestTheGateRunsEveryTest ./ci
 func TestTheGateRunsEveryTest(t *testing.T) {
 	gate, full := goTestsOf(t, commandsOf(t, ".ci/run")...), goTestsOf(t, commandsOf(t, "ci/full")...)
 	raced := map[string]int{}
+	covers := rowsOf(t, "covers.txt")
+	_, commands := stepsOf(t, "ci/full")
 	for _, file := range testFiles(t) {
-		runs := full
+		runs := selectedBy(file, covers, commands, full)
 		if step, outside := outsideGate[file.path]; outside {
 			runs = goTestsOf(t, step)
 		}
 		for _, problem := range notRun(file, runs) {
-			t.Errorf("ci/full: %s", problem)
+			t.Errorf("ci/full, with the steps that ci/covers.txt selects: %s", problem)
 		}
 		for _, test := range file.tests {
 			byGate, byFull := runsOf(gate, file, test), runsOf(runs, file, test)
@@ -42,7 +44,7 @@ func TestTheGateRunsEveryTest(t *testing.T) {
 				raced[dir]++
 			}
 			switch {
-			case len(byGate) == 0 && (inMakeTest(file, test) || slices.Contains(inGate, dir)):
+			case len(byGate) == 0 && (needsOnlyGo(file, test) || slices.Contains(inGate, dir)):
 				t.Errorf(".ci/run does not run %s of %s", test.name, file.path)
 			case wantRace && !(anyRaced(byGate) && anyRaced(byFull)):
 				t.Errorf("both .ci/run and ci/full must run %s of %s under the race detector", test.name, file.path)
@@ -64,20 +66,41 @@ func anyRaced(runs []goTest) bool {
 	return slices.ContainsFunc(runs, func(run goTest) bool { return run.race })
 }
 
-func inMakeTest(file testFile, test testFunc) bool {
+func needsOnlyGo(file testFile, test testFunc) bool {
 	simulator := strings.HasPrefix(file.path, "sim/") || strings.HasPrefix(file.path, "cmd/simrun/")
 	return file.module == "." && file.matches() && !simulator && !test.long
 }
 
+// acceptanceTests show one leader for each scope, fencing, failover, the downgrade and the CLI on real clusters.
+var acceptanceTests = []string{
+	"TestDevClusterTellsTheSameEverywhere", "TestPausedLeaderIsFencedOff", "TestKilledLeadersAreSucceeded", "TestAStreamDowngradesToHTTP2",
+}
+
 // Users run make test without the rest of the gate.
-func TestMakeTestLeavesOutOnlyTheSimulatorAndLongTests(t *testing.T) {
-	runs := goTestsOf(t, "make test")
+func TestMakeTestLeavesOutOnlyTheSimulatorAndSlowTests(t *testing.T) {
+	runs, slow, missing := goTestsOf(t, "make test"), rowsOf(t, "slow-tests.txt"), slices.Clone(acceptanceTests)
+	stale := slices.Clone(slow)
 	for _, file := range testFiles(t) {
 		for _, test := range file.tests {
-			if inMakeTest(file, test) && len(runsOf(runs, file, test)) == 0 {
-				t.Errorf("make test does not run %s of %s", test.name, file.path)
+			if !needsOnlyGo(file, test) {
+				continue
+			}
+			lists := func(row []string) bool {
+				return row[0] == path.Dir(file.path) && (len(row) == 1 || row[1] == test.name)
+			}
+			stale = slices.DeleteFunc(stale, lists)
+			if len(runsOf(runs, file, test)) > 0 {
+				missing = slices.DeleteFunc(missing, func(name string) bool { return name == test.name })
+			} else if !slices.ContainsFunc(slow, lists) {
+				t.Errorf("make test does not run %s of %s; rename it if ci/slow-tests.txt has that name for another package", test.name, file.path)
 			}
 		}
+	}
+	if len(stale) > 0 {
+		t.Errorf("ci/slow-tests.txt lists %v, which do not exist", stale)
+	}
+	if len(missing) > 0 {
+		t.Errorf("make test must run %v", missing)
 	}
 }
 

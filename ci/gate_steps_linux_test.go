@@ -24,14 +24,33 @@ case " $* " in
 esac
 `
 
-// commandsOf returns the commands of all steps of .ci/run or ci/full.
-func commandsOf(t *testing.T, script string) (commands []string) {
+// stepsOf returns the steps of .ci/run or ci/full, and the commands of each.
+func stepsOf(t *testing.T, script string) (names []string, commands map[string][]string) {
 	t.Helper()
+	commands = map[string][]string{}
 	for line := range strings.Lines(shell(t, script+" --list")) {
-		_, command, _ := strings.Cut(line, " ")
-		commands = append(commands, strings.TrimSpace(command))
+		name, command, _ := strings.Cut(line, " ")
+		names, commands[name] = append(names, name), append(commands[name], strings.TrimSpace(command))
 	}
-	return commands
+	return slices.Compact(names), commands
+}
+
+// commandsOf returns the commands of all steps of .ci/run or ci/full.
+func commandsOf(t *testing.T, script string) (all []string) {
+	t.Helper()
+	names, commands := stepsOf(t, script)
+	for _, name := range names {
+		all = append(all, commands[name]...)
+	}
+	return all
+}
+
+func TestAStepOverItsBudgetIsMarkedAndPasses(t *testing.T) {
+	const script = `source ci/steps.bash; step a true; step b true; budget a=-1 b=1000; run_steps`
+	const want = `summary\na +ok +\d+ s, CPU \d+ s of -1 s, OVER BUDGET\nb +ok +\d+ s, CPU \d+ s of 1000 s\n.*exit code 0`
+	if got := shell(t, script); !regexp.MustCompile(want).MatchString(got) {
+		t.Errorf("the steps print:\n%s\nwant %s", got, want)
+	}
 }
 
 func TestStepsReportEveryFailure(t *testing.T) {
@@ -83,7 +102,7 @@ func goTestsOf(t *testing.T, steps ...string) (runs []goTest) {
 		}
 		for command := range strings.Lines(strings.ReplaceAll(commands, "\\\n", " ")) {
 			program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
-			if regexp.MustCompile(`^(\w+=\S* )*go test `).MatchString(command) || slices.Contains(testScripts, program) {
+			if regexp.MustCompile(`^(set -o pipefail; )?(\w+=\S* )*go test `).MatchString(command) || slices.Contains(testScripts, program) {
 				for _, run := range record(t, command) {
 					run.step = step
 					runs = append(runs, run)
@@ -158,6 +177,7 @@ func parseGoTest(t *testing.T, dir string, args []string) (run goTest) {
 	flags.BoolVar(&run.race, "race", false, "")
 	flags.BoolVar(&run.short, "short", false, "")
 	flags.Bool("v", false, "")
+	flags.Bool("json", false, "")
 	for _, name := range []string{"count", "cpu", "p", "parallel", "timeout", "toolexec", "seeds", "registry", "vet"} {
 		flags.String(name, "", "selects no test")
 	}

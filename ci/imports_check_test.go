@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -23,7 +24,11 @@ type listed struct {
 // matches nothing fails the test, because its rules would check nothing.
 func listPackages(t *testing.T, args ...string) []listed {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list", "-json", "-tags", "setup"}, args...)...)
+	var fields []string // with all fields, go list would hash every source file to say whether it is stale
+	for field := range reflect.TypeFor[listed]().Fields() {
+		fields = append(fields, field.Name)
+	}
+	cmd := exec.Command("go", append([]string{"list", "-json=" + strings.Join(fields, ","), "-tags", "setup"}, args...)...)
 	cmd.Dir = ".."
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -32,6 +32,7 @@ kill_left_behind() {
 names=() status=0 lanes=0
 declare -A commands # of each step, one on a line
 declare -A lane_of  # each step; 0 is before the first lane
+declare -A budgets  # of some steps, in seconds of CPU time
 niceness=(0)        # of each lane
 
 # step NAME COMMAND... declares a step.
@@ -41,13 +42,27 @@ step() {
   lane_of[$1]=$lanes
 }
 
+# budget NAME=SECONDS... says how much CPU time steps should take. The summary marks a step that took more, but the run
+# passes, because the machine may be slow or its caches empty.
+budget() {
+  local pair
+  for pair; do budgets[${pair%=*}]=${pair#*=}; done
+}
+
 # lane [NICENESS] begins a sequence of steps. The steps before the first lane run alone, and then all lanes run side by side.
 # A lane that only computes gets a niceness, so that it yields to the tests that hold real leases.
 lane() { niceness[++lanes]=${1:-0}; }
 
+# describe_time STEP ELAPSED USER SYSTEM
+describe_time() {
+  local cpu=$(($3 + $4)) budget=${budgets[$1]:-} over=
+  [ $cpu -le "${budget:-$cpu}" ] || over=', OVER BUDGET'
+  echo "$2 s, CPU $cpu s${budget:+ of $budget s}$over"
+}
+
 # Later commands run even after a failure, so that one run shows every failure.
 run_step() {
-  local lines command code=0 TIMEFORMAT='%0R s, CPU %0U s user and %0S s system'
+  local lines command code=0 TIMEFORMAT='%0R %0U %0S' took
   mapfile -t lines <<<"${commands[$1]}"
   {
     time for command in "${lines[@]}"; do
@@ -59,8 +74,10 @@ run_step() {
       [ ! -e "$work/interrupted" ] || exit 130
     done
   } 2>"$work/$1.time"
-  echo "$code $(tail -1 "$work/$1.time")" >"$work/$1.result"
-  echo "== $1: $(<"$work/$1.time")"
+  head -n -1 "$work/$1.time"
+  took=$(describe_time "$1" $(tail -1 "$work/$1.time"))
+  echo "$code $took" >"$work/$1.result"
+  echo "== $1: $took"
 }
 
 # run_lane LANE STEP... runs those of the steps that are in the lane, and prints the output of each in one piece.
@@ -131,4 +148,38 @@ run_steps() {
   kill_left_behind
   summarize "$@"
   exit $status
+}
+
+# steps_covering reads paths, and prints the steps that ci/covers.txt names for them, in the order of their declaration.
+steps_covering() {
+  awk -v steps="${names[*]}" '
+    NR == FNR { if (!/^#/) for (i = 2; i <= NF; i++) covers[$1, $i]; next }
+    NF {
+      known = 0
+      for (pair in covers) {
+        split(pair, part, SUBSEP)
+        if (part[2] == "*") chosen[part[1]]
+        else if (index($0, part[2]) == 1) { chosen[part[1]]; known = 1 }
+      }
+      if (!known) all = 1
+    }
+    END { n = split(steps, name, " "); for (i = 1; i <= n; i++) if (all || name[i] in chosen) print name[i] }
+  ' ci/covers.txt -
+}
+
+# run_changed [COMMIT] [--list] runs or names the steps that cover the changes since a commit, including uncommitted ones.
+run_changed() {
+  local list= commits=() argument base chosen
+  for argument; do
+    if [ "$argument" = --list ]; then list=1; else commits+=("$argument"); fi
+  done
+  [ ${#commits[@]} -gt 0 ] || commits=('@{upstream}')
+  if ! base=$(git merge-base --end-of-options "${commits[*]}" HEAD 2>/dev/null); then
+    echo "$0: cannot compare with '${commits[*]}'; name the commit before your changes, as in --changed HEAD~3" >&2
+    exit 64
+  fi
+  chosen=$({ git diff --name-only --no-renames "$base" && git ls-files --others --exclude-standard; } | steps_covering)
+  echo "== steps for the changes since ${base::8}:" ${chosen:-none}
+  [[ -n $chosen && -z $list ]] || exit 0
+  run_steps $chosen
 }
