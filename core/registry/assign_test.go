@@ -446,3 +446,11 @@ func TestScopesOfAnAbsentAssigneeAreRebalanced(t *testing.T) {
 		}
 	}
 }
+
+func TestALostAssigneeIsListedFirst(t *testing.T) {
+	s := newScript(t, "open ctl stands=global", "declare global-control", "open w stands=custom", "declare a z", "open x stands=custom",
+		"cordon x", "assign a to=x"+by, "assign z to=gone"+by)
+	if first, n := s.g.NotableAssignments(1, int64(s.wall)); n != 2 || len(first) != 1 || first[0].Scope != "z" {
+		t.Errorf("got %v of %d", first, n)
+	}
+}

@@ -53,7 +53,8 @@ func (g *Registry) trackOutage(sc *scope, failed bool) {
 		sc.endOutage()
 		return
 	}
-	if sc.Opening || sc.FailedAttempts > 0 {
+	// A first crash begins a new outage, unless it follows a long one.
+	if sc.Opening || sc.FailedAttempts > 0 || time.Duration(sc.IssuedWallNs-unservedSince(sc.Scope)) >= steadyAfter {
 		sc.UnservedSinceNs = unservedSince(sc.Scope)
 	}
 	// A standby that died together with the leader can be elected before it expires. It has attempted nothing.

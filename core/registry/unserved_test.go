@@ -69,6 +69,7 @@ func TestOnlyAnOpenEndsTheOutageOfAShard(t *testing.T) {
 func TestACrashLoopIsOneOutage(t *testing.T) {
 	const id = "global-control"
 	for name, crash := range map[string]func(*script){
+		"killed": func(s *script) { s.expireLeader(id, 0) },
 		"failed": func(s *script) { s.ok(fmt.Sprint("close ", s.g.scopes[id].Leader, " failed=", s.g.scopes[id].Fence)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -83,6 +84,11 @@ func TestACrashLoopIsOneOutage(t *testing.T) {
 			s.wantOutage(id, "none")
 			crash(s)
 			s.wantOutage(id, "0s failing=false attempts=0")
+
+			s.pass(time.Hour)
+			s.ok("open ctl stands=global")
+			crash(s)
+			s.wantOutage(id, "1h0m0s failing=true attempts=1")
 		})
 	}
 }
