@@ -1,5 +1,6 @@
 # Recording rules and alerts. Every alert compares a recorded series with a threshold,
-# so you can graph the value that triggered it.
+# so you can graph the value that triggered it. An alert ends with its cause, or at most as much later as its
+# annotation ends_after says. alertmanager.yml turns the alerts of one outage into one page.
 #
 # The rules work with scrape intervals up to 1m, Prometheus's default. At that interval a rate over [1m] is empty,
 # so each falls back to the last two samples (irate) of the series that are still scraped.
@@ -8,6 +9,17 @@ groups:
     rules:
       - record: leadership:nodes_ready:share
         expr: avg by (job) (mesh_leadership_ready or 0 * up{job=~"(leadership|leaderd).*"})
+      - record: leadership:node_ready:max
+        expr: max by (job, instance) (mesh_leadership_ready or 0 * up{job=~"(leadership|leaderd).*"})
+      # The nodes that have not been ready for a whole minute. A rolling restart takes longer, but none of its nodes does.
+      - record: leadership:nodes_not_ready:for1m
+        expr: >-
+          sum by (job) (
+          max_over_time(leadership:node_ready:max[1m]) + leadership:node_ready:max + leadership:node_ready:max offset 1m == bool 0
+          or 0 * leadership:node_ready:max)
+      # The registrar reports on every voter, so this needs no target for the lost one.
+      - record: leadership:voter_reachable:max
+        expr: max by (job, peer) (mesh_leadership_node_reachable{stage="voter"})
       - record: leadership:nodes_up:min
         expr: min by (job, instance) (up{job=~"(leadership|leaderd).*"})
       # Service discovery removes the targets of deleted pods, so a cluster without targets counts as down for a day.
@@ -22,6 +34,59 @@ groups:
         expr: max by (job, worker) (mesh_leadership_shards_unopened and on (job, instance) mesh_leadership_ready == 1)
       - record: leadership:shards_without_room:max
         expr: max by (job) (mesh_leadership_shards_without_room and on (job, instance) mesh_leadership_ready == 1)
+      # How long each set and each other scope has not been served. The series with neither label is for those beyond the limits.
+      # An outage does not end because no node is ready, so the last values then stay for five minutes.
+      - record: leadership:unserved_seconds:max
+        expr: >-
+          max by (job, set, scope, state) (
+          (mesh_leadership_set_unserved_seconds or mesh_leadership_scope_unserved_seconds or mesh_leadership_omitted_unserved_seconds)
+          and on (job, instance) mesh_leadership_ready == 1)
+          or (leadership:unserved_seconds:max and on (job) max_over_time(mesh_leadership_ready[5m]) == 1
+          unless on (job) mesh_leadership_ready == 1)
+      # Before protocol 10, a retry restarts a shard's clock. A set that was failing for two minutes therefore counts as 120 s.
+      - record: leadership:shards_failing:max
+        expr: max by (job, set) (mesh_leadership_set_unserved_shards{state="failing"} and on (job, instance) mesh_leadership_ready == 1)
+      - record: leadership:set_outage_seconds:max
+        expr: >-
+          max by (job, set) (leadership:unserved_seconds:max{set!="", state!="loading"}
+          or 120 * (min_over_time(leadership:shards_failing:max[2m]) * leadership:shards_failing:max offset 2m > bool 0))
+      - record: leadership:omitted_outage_seconds:max
+        expr: max by (job) (leadership:unserved_seconds:max{set="", scope="", state!="loading"})
+      # A leader that reports no failure restarts its scope's clock. A minute of unserved samples therefore counts as 61 s.
+      - record: leadership:scope_unserved_seconds:max
+        expr: max by (job, scope) (leadership:unserved_seconds:max{scope!="", state!="loading"})
+      - record: leadership:scope_outage_seconds:max
+        expr: >-
+          (clamp_min(leadership:scope_unserved_seconds:max > 0, 61) and leadership:scope_unserved_seconds:max offset 1m
+          and count_over_time(leadership:scope_unserved_seconds:max[1m])
+          == on (job) group_left count_over_time(leadership:omitted_outage_seconds:max[1m]))
+          or leadership:scope_unserved_seconds:max
+      - record: leadership:loading_seconds:max
+        expr: max by (job, set, scope) (leadership:unserved_seconds:max{state="loading"})
+      # In a deployment, some shard may be waiting at every scrape, although none waits for long. The three "for1m" counts
+      # below leave that out. That needs the clocks of protocol 10.
+      - record: leadership:longest_wait_seconds:max
+        expr: max by (job) (leadership:unserved_seconds:max) and on (job) mesh_leadership_protocol_version >= 10
+      - record: leadership:longest_outage_seconds:max
+        expr: max by (job) (leadership:unserved_seconds:max{state!="loading"}) and on (job) mesh_leadership_protocol_version >= 10
+      - record: leadership:scopes_unled:for1m
+        expr: >-
+          (leadership:scopes_unled:max and min_over_time(leadership:scopes_unled:max[1m]) > 0
+          and leadership:scopes_unled:max offset 1m > 0
+          unless on (job) (leadership:longest_outage_seconds:max < 60 unless on (job) leadership:scope_outage_seconds:max > 60))
+          or 0 * leadership:scopes_unled:max
+      - record: leadership:shards_unopened:for1m
+        expr: >-
+          (leadership:shards_unopened:max and min_over_time(leadership:shards_unopened:max[1m]) > 0
+          and leadership:shards_unopened:max offset 1m > 0
+          unless on (job) leadership:longest_wait_seconds:max < 60)
+          or 0 * leadership:shards_unopened:max
+      - record: leadership:shards_without_room:for1m
+        expr: >-
+          (leadership:shards_without_room:max and min_over_time(leadership:shards_without_room:max[1m]) > 0
+          and leadership:shards_without_room:max offset 1m > 0
+          unless on (job) leadership:longest_outage_seconds:max < 60)
+          or 0 * leadership:shards_without_room:max
       - record: leadership:scopes_stuck:max
         expr: max by (job) (mesh_leadership_handovers{state="stuck"} and on (job, instance) mesh_leadership_ready == 1)
       # Every node counts every transition and incident, so take the maximum, not the sum.
@@ -41,6 +106,14 @@ groups:
         expr: max by (job, reason) (increase(mesh_leadership_split_brain_total[10m]))
       - record: leadership:sla_breaches:increase10m
         expr: max by (job) (increase(mesh_leadership_sla_breaches_total[10m]))
+      # A failover follows a leader's failure. Nodes before 0.9 cannot tell it from a first election or an orderly restart.
+      - record: leadership:failover_breaches:increase10m
+        expr: >-
+          max by (job) (increase(mesh_leadership_failover_breaches_total[10m]) or increase(mesh_leadership_sla_breaches_total[10m]))
+      - record: leadership:failover_duration_ms:p99_5m
+        expr: >-
+          histogram_quantile(0.99, sum by (job, le) (
+          rate(mesh_leadership_failover_duration_ms_bucket[5m]) or rate(mesh_leadership_election_duration_ms_bucket[5m])))
       - record: leadership:registrar_terms:increase10m
         expr: sum by (job) (increase(mesh_leadership_registrar_terms_total[10m]))
       # The changes of the registrar that no operator asked for.
@@ -101,6 +174,9 @@ groups:
         expr: min by (job) (mesh_leadership_ca_expiry_timestamp_seconds - time()) / 86400
       - record: leadership:member_certificates_expiring:sum
         expr: sum by (job) (mesh_leadership_member_certificates_expiring)
+      # Jobs and tools connect only briefly.
+      - record: leadership:caller_certificates_expiring:max30m
+        expr: max by (job) (max_over_time(mesh_leadership_caller_certificates_expiring[30m]))
       - record: leadership:certificate_reload_failing:max
         expr: max by (job, instance) (mesh_leadership_certificate_reload_failing)
       - record: leadership:config_reload_failing:max
@@ -128,6 +204,8 @@ groups:
           (mesh_leadership_job_last_run_result{result=~"failed|interrupted"} or 0 * mesh_leadership_job_last_run_result)
           and on (job, instance, scope) time() - mesh_leadership_job_last_run_timestamp_seconds < 86400
           and on (job, instance) mesh_leadership_ready == 1)
+      - record: leadership:omitted_job_problems:max
+        expr: max by (job) (mesh_leadership_omitted_job_problems and on (job, instance) mesh_leadership_ready == 1)
       # A gap that nobody can refill stays until retention drops it, so count only those of the last day.
       - record: leadership:audit_missing:new1d
         expr: mesh_leadership_audit_missing_records - min_over_time(mesh_leadership_audit_missing_records[1d])
@@ -154,6 +232,7 @@ groups:
         annotations:
           summary: "Two members may have led one scope ({{ $labels.reason }})"
           description: "The log line \"split brain\" and its audit record name the scope and the member."
+          ends_after: 10m
           runbook: docs/runbooks/split-brain.md
       - alert: LeadershipClusterDown
         expr: leadership:nodes_up:sum < 1
@@ -171,36 +250,65 @@ groups:
           summary: "The cluster has no registrar"
           description: "No node leads the log, usually because no majority is reachable. Leases expire and nobody is elected."
           runbook: docs/runbooks/alerts.md#leadershipnoregistrar
+      - alert: LeadershipSetNotServed
+        expr: leadership:set_outage_seconds:max > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards of {{ $labels.set }} have not been served for {{ $value | humanizeDuration }}"
+          description: "No worker can take them, or they fail to open. Run omnirelay status to see which shards, and why."
+          ends_after: 1m
+          runbook: docs/runbooks/alerts.md#leadershipsetnotserved
+      - alert: LeadershipScopeNotServed
+        expr: leadership:scope_outage_seconds:max > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.scope }} is not served"
+          description: "It has no eligible candidate, or its leaders keep failing. Run omnirelay mesh leaders explain --scope {{ $labels.scope }} to see why."
+          ends_after: 1m
+          runbook: docs/runbooks/alerts.md#leadershipscopenotserved
+      - alert: LeadershipMoreNotServed
+        expr: leadership:omitted_outage_seconds:max > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "Scopes without a series of their own have not been served for {{ $value | humanizeDuration }}"
+          description: "The outage exceeds 100 sets, or metrics.leaderSeries other scopes. Run omnirelay mesh leaders status to see which scopes, and why."
+          ends_after: 1m
+          runbook: docs/runbooks/alerts.md#leadershipmorenotserved
+      - alert: LeadershipLoadingSlow
+        expr: leadership:loading_seconds:max > 70
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.set $labels.scope `A scope without a series of its own` }} has been loading or queued for {{ $value | humanizeDuration }}"
+          description: "No attempt has failed, but calls wait or fail meanwhile. Run omnirelay status to see the shards and their workers."
+          runbook: docs/runbooks/alerts.md#leadershiploadingslow
       - alert: LeadershipScopesUnled
-        expr: leadership:scopes_unled:max > 0
-        for: 1m
+        expr: leadership:scopes_unled:for1m > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} scopes have no leader"
           description: "They have no eligible candidate. Run omnirelay mesh leaders status to see which scopes, and why."
           runbook: docs/runbooks/alerts.md#leadershipscopesunled
       - alert: LeadershipShardsNotOpen
-        expr: leadership:shards_unopened:max > 0
-        for: 1m
+        expr: leadership:shards_unopened:for1m > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.worker }} leads {{ $value }} shards that it has not opened"
           description: "Calls for them wait or fail. Run omnirelay status to see which shards, and read the worker's log."
           runbook: docs/runbooks/alerts.md#leadershipshardsnotopen
       - alert: LeadershipShardsLackRoom
-        expr: leadership:shards_without_room:max > 0
-        for: 1m
+        expr: leadership:shards_without_room:for1m > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards have no leader because their workers are at capacity"
           description: "Start more workers, or restart them with a higher capacity."
           runbook: docs/runbooks/alerts.md#leadershipshardslackroom
       - alert: LeadershipElectionWindowMissed
-        expr: leadership:sla_breaches:increase10m > 0
+        expr: leadership:failover_breaches:increase10m > 0
         labels: {severity: warning}
         annotations:
           summary: "A scope had no leader for longer than maxElectionWindow"
           description: "Search a node's log for maxElectionWindow to find the scope."
+          ends_after: 10m
           runbook: docs/runbooks/alerts.md#leadershipelectionwindowmissed
       - alert: LeadershipJobMissed
         expr: leadership:job_lateness:min > 1
@@ -218,6 +326,22 @@ groups:
           summary: "The last run of the job {{ $labels.scope }} did not succeed"
           description: "It failed or was interrupted, and no other host has run it since."
           runbook: docs/runbooks/alerts.md#leadershipjobfailed
+      - alert: LeadershipMoreJobProblems
+        expr: leadership:omitted_job_problems:max > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} jobs without a series of their own have failed, hang or are overdue"
+          description: "More jobs have problems than metrics.leaderSeries allows series. Run omnirelay jobs list to see them."
+          runbook: docs/runbooks/alerts.md#leadershipmorejobproblems
+      - alert: LeadershipVoterLost
+        expr: leadership:voter_reachable:max < 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The registrar cannot reach the voter {{ $labels.peer }}"
+          description: "The cluster tolerates one failure less. Start the node, or replace it if its disk is lost."
+          runbook: docs/runbooks/alerts.md#leadershipvoterlost
       - alert: LeadershipNodeDown
         expr: leadership:nodes_up:min < 1
         for: 30s
@@ -227,8 +351,7 @@ groups:
           description: "The node is down, or its address or Prometheus's client certificate is wrong."
           runbook: docs/runbooks/alerts.md#leadershipnodedown
       - alert: LeadershipNodeNotReady
-        expr: leadership:nodes_ready:share < 1
-        for: 1m
+        expr: leadership:nodes_not_ready:for1m > 0
         labels: {severity: warning}
         annotations:
           summary: "A node is not ready"
@@ -240,6 +363,7 @@ groups:
         annotations:
           summary: "The registrar changed {{ $value }} times in ten minutes"
           description: "Frequent changes delay failover. Check disk latency, CPU load and the network between nodes."
+          ends_after: 10m
           runbook: docs/runbooks/alerts.md#leadershipregistrarchanges
       - alert: LeadershipChurn
         expr: leadership:expiries:rate1m > 1
@@ -248,13 +372,15 @@ groups:
         annotations:
           summary: "{{ $value }} leaderships expire per second"
           description: "Leaders keep missing their keepalives. They are short of CPU, or their TTL is too short for the network."
+          ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershipchurn
       - alert: LeadershipElectionsSlow
-        expr: leadership:election_duration_ms:p99_5m > 3000
+        expr: leadership:failover_duration_ms:p99_5m > 3000
         labels: {severity: warning}
         annotations:
           summary: "The p99 election duration is {{ $value }} ms"
           description: "Replacing a failed leader takes one TTL, 2 s by default, unless a witness reports its exit. Longer waits mean registrar changes, slow disks or missing candidates."
+          ends_after: 5m
           runbook: docs/runbooks/alerts.md#leadershipelectionsslow
       - alert: LeadershipDiskSlow
         expr: leadership:persist_seconds:p99_5m > 0.1
@@ -263,6 +389,7 @@ groups:
         annotations:
           summary: "The p99 disk write latency of {{ $labels.instance }} is {{ $value }} s"
           description: "Every commit waits for a majority of disks, and must take far less than the session TTL."
+          ends_after: 5m
           runbook: docs/runbooks/alerts.md#leadershipdiskslow
       - alert: LeadershipRenewalsSlow
         expr: leadership:renewals_late:share1m > 0.05
@@ -271,6 +398,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the renewals on {{ $labels.instance }} are late"
           description: "Healthy leaders may soon lose their leases. omnirelay status names the busiest caller; see docs/runbooks/overload.md."
+          ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershiprenewalsslow
       - alert: LeadershipKeepalivesUnanswered
         expr: leadership:keepalives_acknowledged:share1m < 0.8
@@ -279,6 +407,7 @@ groups:
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the keepalives of {{ $labels.instance }} are acknowledged"
           description: "The node cannot reach the registrar, or the registrar has no majority."
+          ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershipkeepalivesunanswered
       - alert: LeadershipNodeBehind
         expr: leadership:entries_behind:max > 10000
@@ -311,6 +440,7 @@ groups:
         annotations:
           summary: "{{ $value }} requests per second are refused ({{ $labels.api }}, {{ $labels.reason }})"
           description: "A caller lacks permission or exceeds its rate limit."
+          ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershiprequestsrefused
       - alert: LeadershipStreamsRefused
         expr: leadership:streams_refused:rate1m > 0
@@ -319,6 +449,7 @@ groups:
         annotations:
           summary: "Event streams are refused ({{ $labels.api }})"
           description: "The node has reached streams.max or limits.streamsPerCaller."
+          ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershipstreamsrefused
       - alert: LeadershipLeadersNotShown
         expr: leadership:leaders_not_shown:max > 0
@@ -334,6 +465,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped {{ $value }} log lines"
           description: "The node's log output was blocked. The audit trail still has every transition."
+          ends_after: 10m
           runbook: docs/runbooks/alerts.md#leadershiploglinesdropped
       - alert: LeadershipOpenFiles
         expr: leadership:open_files:share > 0.8
@@ -383,6 +515,15 @@ groups:
           summary: "The certificates of {{ $value }} members expire soon"
           description: "A member with an expired certificate loses its scopes. The nodes' logs name the members."
           runbook: docs/runbooks/alerts.md#leadershipmembercertificatesexpire
+      - alert: LeadershipCallerCertificatesExpire
+        expr: leadership:caller_certificates_expiring:max30m > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A member or client uses a certificate that expires soon"
+          description: "It is refused once the certificate expires. omnirelay status and the nodes' logs name it."
+          ends_after: 30m
+          runbook: docs/runbooks/alerts.md#leadershipcallercertificatesexpire
       - alert: LeadershipCertificateReloadFails
         expr: leadership:certificate_reload_failing:max > 0
         for: 10m
@@ -421,6 +562,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops audit records for lack of disk space"
           description: "The node stops if the disk fills up after the audit trail has given up its space."
+          ends_after: 1h
           runbook: docs/runbooks/alerts.md#leadershipauditdiskfull
       - alert: LeadershipAuditDamaged
         expr: leadership:audit_damage:increase1h > 0
@@ -428,6 +570,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found damage in its audit file"
           description: "The node repairs the file by itself, but its disk may be failing."
+          ends_after: 1h
           runbook: docs/runbooks/alerts.md#leadershipauditdamaged
       - alert: LeadershipAuditGap
         expr: leadership:audit_missing:new1d > 0

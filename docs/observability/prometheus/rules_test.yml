@@ -636,3 +636,145 @@ tests:
         expr: ALERTS{alertname="LeadershipAuditGap"}
         exp_samples:
           - {labels: 'ALERTS{alertname="LeadershipAuditGap", alertstate="firing", instance="a", job="leadership", severity="warning"}', value: 1}
+
+  - name: a second outage starts a second alert
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="failing"}', values: '0+15x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="carts", state="vacant"}', values: '0x20 15+15x40'}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+      - eval_time: 8m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="carts", severity="critical"}', value: 1}
+
+  - name: an outage does not end because no node is ready
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x15 0x45'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="vacant"}', values: '0+15x60'}
+    promql_expr_test:
+      - eval_time: 7m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+      - eval_time: 11m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples: []
+
+  - name: before protocol 10, each retry restarts a shard's clock
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_protocol_version{job="leadership", instance="a"}', values: '9x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="failing"}', values: '3x60'}
+      - {series: 'mesh_leadership_set_unserved_shards{job="leadership", instance="a", set="orders", state="failing"}', values: '1x60'}
+      - {series: 'mesh_leadership_scopes{job="leadership", instance="a", state="unled"}', values: '1x60'}
+    promql_expr_test:
+      - eval_time: 2m
+        expr: ALERTS{alertname="LeadershipScopesUnled"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipScopesUnled", alertstate="firing", job="leadership", severity="critical"}', value: 1}
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+
+  - name: a crash loop whose leaders report no failure
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_protocol_version{job="leadership", instance="a"}', values: '10x60'}
+      - {series: 'mesh_leadership_omitted_unserved_seconds{job="leadership", instance="a", state="vacant"}', values: '0x60'}
+      - {series: 'mesh_leadership_scope_unserved_seconds{job="leadership", instance="a", scope="mail", state="vacant"}', values: '9x60'}
+      - {series: 'mesh_leadership_scopes{job="leadership", instance="a", state="unled"}', values: '1x60'}
+    promql_expr_test:
+      - eval_time: 2m
+        expr: ALERTS{alertname="LeadershipScopesUnled"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipScopesUnled", alertstate="firing", job="leadership", severity="critical"}', value: 1}
+      - eval_time: 2m
+        expr: ALERTS{alertname="LeadershipScopeNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipScopeNotServed", alertstate="firing", job="leadership", scope="mail", severity="critical"}', value: 1}
+
+  - name: a deployment in which other shards wait at each scrape
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_protocol_version{job="leadership", instance="a"}', values: '10x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="loading"}', values: '55x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="vacant"}', values: '20x60'}
+      - {series: 'mesh_leadership_scopes{job="leadership", instance="a", state="unled"}', values: '9x60'}
+      - {series: 'mesh_leadership_shards_without_room{job="leadership", instance="a"}', values: '9x60'}
+      - {series: 'mesh_leadership_shards_unopened{job="leadership", instance="a", worker="w"}', values: '9x60'}
+    promql_expr_test:
+      - eval_time: 9m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples: []
+
+  - name: a long queue is only a warning
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_protocol_version{job="leadership", instance="a"}', values: '10x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="loading"}', values: '0+15x60'}
+      - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="vacant"}', values: '0x60'}
+      - {series: 'mesh_leadership_scopes{job="leadership", instance="a", state="unled"}', values: '900x60'}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: ALERTS{alertname="LeadershipLoadingSlow"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipLoadingSlow", alertstate="firing", job="leadership", set="orders", severity="warning"}', value: 1}
+      - eval_time: 5m
+        expr: ALERTS{alertname="LeadershipScopesUnled"}
+        exp_samples: []
+      - eval_time: 5m
+        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        exp_samples: []
+
+  - name: problems beyond the limit on series
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_ready{job="leadership", instance="a"}', values: '1x60'}
+      - {series: 'mesh_leadership_omitted_unserved_seconds{job="leadership", instance="a", state="vacant"}', values: '0+15x60'}
+      - {series: 'mesh_leadership_omitted_job_problems{job="leadership", instance="a"}', values: '2x60'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipMoreNotServed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipMoreNotServed", alertstate="firing", job="leadership", severity="critical"}', value: 1}
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipMoreJobProblems"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipMoreJobProblems", alertstate="firing", job="leadership", severity="warning"}', value: 1}
+
+  - name: LeadershipVoterLost
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_node_reachable{job="leadership", instance="a", peer="b", stage="voter"}', values: '0x60'}
+      - {series: 'mesh_leadership_node_reachable{job="leadership", instance="a", peer="c", stage="learner"}', values: '0x60'}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipVoterLost"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipVoterLost", alertstate="firing", job="leadership", peer="b", severity="warning"}', value: 1}
+
+  - name: a caller that connects only briefly
+    interval: 15s
+    input_series:
+      - {series: 'mesh_leadership_caller_certificates_expiring{job="leadership", instance="a"}', values: '1x7 0x150'}
+    promql_expr_test:
+      - eval_time: 25m
+        expr: ALERTS{alertname="LeadershipCallerCertificatesExpire"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipCallerCertificatesExpire", alertstate="firing", job="leadership", severity="warning"}', value: 1}
+      - eval_time: 34m
+        expr: ALERTS{alertname="LeadershipCallerCertificatesExpire"}
+        exp_samples: []
