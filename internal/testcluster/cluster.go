@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -36,6 +37,8 @@ type Options struct {
 	Latency          time.Duration // one way; the default is 1 ms
 	Logger           *slog.Logger  // by default, logs are discarded
 	FormationMembers uint32        // the setting formationMembers
+
+	Configure func(*config.Config) // changes the settings of each node; may be nil
 }
 
 // Cluster is three nodes on the machines node-1, node-2 and node-3. Its methods fail the test if they cannot succeed.
@@ -65,6 +68,9 @@ func Start(t testing.TB, o Options) *Cluster {
 	for _, n := range c.Nodes {
 		n.configure(dir)
 		n.Config.FormationMembers = o.FormationMembers
+		if o.Configure != nil {
+			o.Configure(&n.Config)
+		}
 		n.Start()
 	}
 	c.Operator = c.Connect("", Certificate(c.Authority.IssueClient(transport.RoleAdmin)), client.Options{Clock: &Clock{}})

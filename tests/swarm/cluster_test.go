@@ -27,8 +27,8 @@ type clusterBackend struct {
 	credentials  func(*proc) []grpc.DialOption // replaces those; may be nil
 }
 
-func newClusterBackend(w *world, latency time.Duration) backend {
-	b := &clusterBackend{Cluster: testcluster.Start(w.t, testcluster.Options{Latency: latency}), w: w}
+func newClusterBackend(w *world, o testcluster.Options) *clusterBackend {
+	b := &clusterBackend{Cluster: testcluster.Start(w.t, o), w: w}
 	b.certificates.Store(operatorID, testcluster.Certificate(b.Authority.IssueClient(transport.RoleAdmin)))
 	w.began = time.Now()
 	return b

@@ -38,7 +38,7 @@ func forSeeds(t *testing.T, count uint64, test func(t *testing.T, seed uint64)) 
 				fmt.Println(name, seed)
 				return
 			}
-			t.Cleanup(func() { sayHowToRepeat(t, path.Base(name), seed) })
+			t.Cleanup(func() { sayHowToRepeat(t, name, seed) })
 			cryptotest.SetGlobalRandom(t, seed)
 			synctest.Test(t, func(t *testing.T) { test(t, seed) })
 		})
@@ -48,7 +48,7 @@ func forSeeds(t *testing.T, count uint64, test func(t *testing.T, seed uint64)) 
 	}
 }
 
-func sayHowToRepeat(t *testing.T, world string, seed uint64) {
+func sayHowToRepeat(t *testing.T, name string, seed uint64) {
 	if *replayed { // the command prints itself
 		var memory runtime.MemStats
 		if runtime.ReadMemStats(&memory); memory.NumGC > 0 {
@@ -56,8 +56,8 @@ func sayHowToRepeat(t *testing.T, world string, seed uint64) {
 		}
 	} else if t.Failed() {
 		t.Logf("to replay: go run ./tests/swarm/replay -seeds %d %s\n"+
-			"Go chose the order of goroutines in this run, so if the replay passes: %s=%[1]d go test -count=10 -failfast -run '^TestSwarm$/^%[2]s$' ./tests/swarm",
-			seed, world, seedVariable)
+			"Go chose the order of goroutines in this run, so if the replay passes: %s=%[1]d go test -tags setup -count=10 -failfast -run '^%[4]s$/^%[2]s$' ./tests/swarm",
+			seed, path.Base(name), seedVariable, path.Dir(name))
 	}
 }
 

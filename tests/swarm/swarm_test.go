@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/internal/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -145,7 +146,7 @@ func newWorld(t *testing.T, m mix, r *rand.Rand) *world {
 	if m.has(inDirectMode) {
 		w.registry = newStoreBackend(w)
 	} else {
-		w.registry = newClusterBackend(w, cmp.Or(m.latency, within(r, time.Millisecond, 5*time.Millisecond)))
+		w.registry = newClusterBackend(w, testcluster.Options{Latency: cmp.Or(m.latency, within(r, time.Millisecond, 5*time.Millisecond))})
 	}
 	w.ledger = newLedger(w.history)
 	t.Cleanup(w.ledger.underWay.Wait)

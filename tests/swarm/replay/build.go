@@ -95,7 +95,7 @@ func (g toolchain) weave(ctx context.Context, dir string, o *overlay, bugs []bug
 }
 
 // build compiles the swarm with some bugs, or with none. The program stays in bin/, so that Go links it only after a change.
-func (g toolchain) build(ctx context.Context, bugs []bug) (*program, error) {
+func (g toolchain) build(ctx context.Context, bugs []bug, drills bool) (*program, error) {
 	dir, err := os.MkdirTemp("", "replay")
 	if err != nil {
 		return nil, err
@@ -109,6 +109,9 @@ func (g toolchain) build(ctx context.Context, bugs []bug) (*program, error) {
 			return nil, err
 		}
 	}
-	p := &program{path: filepath.Join(g.root(), "bin", "replay", name), unrepeatable: unrepeatable}
+	if drills { // they need promtool
+		name, o.flags = "drill-"+name, append(o.flags, "-tags=setup")
+	}
+	p := &program{path: filepath.Join(g.root(), "bin", "replay", name), dir: filepath.Join(g.root(), "tests", "swarm"), unrepeatable: unrepeatable}
 	return p, g.compile(ctx, dir, o, "test", "-c", "-vet=off", "-o", p.path, "./tests/swarm")
 }

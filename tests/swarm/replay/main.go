@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 )
 
@@ -83,7 +84,7 @@ func run(ctx context.Context, o options, args []string) (ok bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	p, err := g.build(ctx, all)
+	p, err := g.build(ctx, all, slices.Contains(args, "drill"))
 	if err != nil {
 		return false, err
 	}

@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// tests have a subtest for each world.
+	tests = "^Test(Swarm|Drills)$"
 	// seedTimeout ends a seed that hangs. Its own timeout would not fire while a goroutine spins.
 	seedTimeout = 10 * time.Minute
 	// memoryLimit starts the garbage collector after all, which costs the seed its repeatability.
@@ -21,7 +23,8 @@ const (
 // A program is the compiled swarm.
 type program struct {
 	path         string
-	unrepeatable error // why it has Go's own runtime; nil if it has the changed one
+	dir          string // of its package
+	unrepeatable error  // why it has Go's own runtime; nil if it has the changed one
 }
 
 // A trial is one seed of one world, perhaps with an injected bug.
@@ -43,7 +46,7 @@ func (t trial) command(flags ...string) string {
 
 // list returns the trials that TestSwarm would run.
 func (p *program) list(ctx context.Context, seeds string, short bool) (trials []trial, _ error) {
-	cmd := exec.CommandContext(ctx, p.path, "-test.run=^TestSwarm$", "-list-seeds", fmt.Sprint("-test.short=", short))
+	cmd := exec.CommandContext(ctx, p.path, "-test.run="+tests, "-list-seeds", fmt.Sprint("-test.short=", short))
 	cmd.Env = append(os.Environ(), "LEADERSHIP_TEST_SEED="+seeds)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -51,7 +54,7 @@ func (p *program) list(ctx context.Context, seeds string, short bool) (trials []
 	}
 	for line := range strings.Lines(string(out)) {
 		var t trial
-		if _, err := fmt.Sscanf(line, "TestSwarm/%s %d", &t.world, &t.seed); err == nil {
+		if _, err := fmt.Sscanf(strings.Replace(line, "TestDrills/", "TestSwarm/", 1), "TestSwarm/%s %d", &t.world, &t.seed); err == nil {
 			trials = append(trials, t)
 		}
 	}
@@ -71,9 +74,10 @@ func (p *program) play(ctx context.Context, t trial, verbose bool) (output strin
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, p.path, "-test.run=^TestSwarm$/^"+t.world+"$", "-replayed", fmt.Sprint("-test.v=", verbose))
+	cmd := exec.CommandContext(ctx, p.path, "-test.run="+tests+"/^"+t.world+"$", "-replayed", fmt.Sprint("-test.v=", verbose))
 	cmd.Env = append(os.Environ(), fmt.Sprint("LEADERSHIP_TEST_SEED=", t.seed), "LEADERSHIP_PLANT="+t.bug,
 		"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT="+memoryLimit, "TMPDIR="+dir, "GOTMPDIR="+dir, "TZ=UTC")
+	cmd.Dir = p.dir
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }, 10*time.Second // prints all goroutines
 	out, err := cmd.CombinedOutput()
 	return framing.ReplaceAllString(strings.ReplaceAll(string(out), dir, "$TMPDIR"), ""), err

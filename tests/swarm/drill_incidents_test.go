@@ -1,0 +1,256 @@
+//go:build setup
+
+package swarm
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/testcluster"
+)
+
+// A victim is the kind of thing that an incident hits.
+type victim int
+
+const (
+	nothing victim = iota // in a routine operation
+	aSet
+	aService
+	theJob
+	aLock
+	aVoter
+	theRegistry
+)
+
+// The alerts that an incident may raise, without their prefix.
+const (
+	loadAlerts     = "LoadingSlow ShardsNotOpen "
+	failoverAlerts = "ElectionWindowMissed ElectionsSlow Churn "
+	scopeAlerts    = failoverAlerts + "ScopeNotServed MoreNotServed ScopesUnled LoadingSlow "
+	setAlerts      = failoverAlerts + loadAlerts + "SetNotServed ScopesUnled "
+	jobAlerts      = "JobMissed JobFailed MoreJobProblems "
+	nodeAlerts     = "VoterLost NodeDown NodeNotReady KeepalivesUnanswered RegistrarChanges "
+	registryAlerts = scopeAlerts + setAlerts + jobAlerts + nodeAlerts + "ClusterDown NoRegistrar StoreSilent RenewalsSlow "
+)
+
+// An incident is a kind of fault. Its function returns when the fault is to be repaired.
+type incident struct {
+	name       string
+	hits       victim
+	raises     string
+	do         func(blow)
+	orderly    bool // it begins like a deployment, which must be quiet for a minute
+	sudden     bool // a leader dies at its start, which 0.8 reports after maxElectionWindow
+	needsNodes bool
+}
+
+var incidents = []incident{
+	{name: "a shard fails to open", hits: aSet, raises: setAlerts, do: blow.failToOpen, orderly: true},
+	{name: "the majority is lost", hits: theRegistry, raises: registryAlerts, do: func(b blow) { b.loseNodes(2) }, needsNodes: true},
+	{name: "the work fails, and its process exits", hits: aService, raises: scopeAlerts, do: blow.exitWithError},
+	{name: "a voter is lost", hits: aVoter, raises: nodeAlerts, do: func(b blow) { b.loseNodes(1) }, needsNodes: true},
+	{name: "all workers die", hits: aSet, raises: setAlerts, do: blow.die, sudden: true},
+	{name: "the leader dies", hits: aService, raises: scopeAlerts, do: blow.die, sudden: true},
+	{name: "the cause keeps changing", hits: aSet, raises: setAlerts, do: blow.flap, orderly: true},
+	{name: "a load hangs", hits: aSet, raises: setAlerts, do: blow.hang, orderly: true},
+	{name: "loads take minutes", hits: aSet, raises: loadAlerts, do: blow.loadSlowly, orderly: true},
+	{name: "all workers are stopped", hits: aSet, raises: setAlerts, do: blow.scaleToZero, orderly: true},
+	{name: "the capacity is too low", hits: aSet, raises: setAlerts + "ShardsLackRoom", do: blow.lackRoom, orderly: true},
+	{name: "workers keep dying while they load", hits: aSet, raises: setAlerts, do: blow.crashLoop},
+	{name: "the leader keeps dying at its start", hits: aService, raises: scopeAlerts, do: blow.crashLoop},
+	{name: "the work keeps failing at its start", hits: aService, raises: scopeAlerts, do: blow.failToOpen, orderly: true},
+	{name: "the job's timer stops", hits: theJob, raises: jobAlerts, do: blow.stopTimer},
+	{name: "the job keeps failing", hits: theJob, raises: jobAlerts, do: blow.failJob},
+	{name: "a process dies inside a lock", hits: aLock, raises: scopeAlerts, do: blow.dieInLock, sudden: true},
+	{name: "the registry is down", hits: theRegistry, raises: registryAlerts, do: blow.loseRegistry},
+	{name: "the registry comes and goes", hits: theRegistry, raises: registryAlerts, do: blow.flapRegistry},
+}
+
+// A blow is one occurrence of an incident.
+type blow struct {
+	incident
+	*app  // nil unless it hits a set or a service
+	d     *drill
+	r     *rand.Rand
+	lasts time.Duration
+}
+
+func (d *drill) drawBlow(r *rand.Rand, i incident) blow {
+	b := blow{incident: i, d: d, r: fork(r), lasts: heardWithin + d.plan.scrapeEvery + within(r, 30*time.Second, 90*time.Second)}
+	switch i.hits {
+	case aSet:
+		b.app = oneOf(r, d.apps[:2]...)
+	case aService:
+		b.app = oneOf(r, d.apps[2:]...)
+	case theJob:
+		b.lasts += 4 * time.Minute
+	}
+	return b
+}
+
+// fitsInto reports whether the blow can begin during another.
+func (b blow) fitsInto(first blow) bool {
+	switch {
+	case b.needsNodes && b.d.cluster == nil:
+		return false
+	case b.app != nil:
+		// An orderly stop that cannot reach the registry is a death.
+		return b.app != first.app && (first.hits != theRegistry || b.sudden)
+	}
+	return b.hits != first.hits && first.hits < aVoter
+}
+
+func (d *drill) playIncidents(r *rand.Rand, i incident) {
+	var both sync.WaitGroup
+	defer both.Wait()
+	first := d.drawBlow(r, i)
+	both.Go(first.strike)
+	for d.has(withSecondBlow) {
+		if second := d.drawBlow(r, oneOf(r, incidents...)); second.fitsInto(first) {
+			time.Sleep(within(r, 30*time.Second, first.lasts))
+			second.strike()
+			return
+		}
+	}
+}
+
+// strike causes the incident, repairs it, and waits until users are served again.
+func (b blow) strike() {
+	c := &cause{what: b.name, hits: b.hits, raises: strings.Fields(b.raises), orderly: b.orderly, sudden: b.sudden}
+	var good version
+	switch {
+	case b.app != nil:
+		c.what, c.subject, good = b.member+": "+b.name, b.subject, b.version
+	case b.hits == theJob:
+		c.subject = cronJob
+	case b.hits == aLock:
+		c.subject = deadLock
+	}
+	defer b.d.beginCause(c)()
+	b.do(b)
+	b.d.with(func() { c.repaired = b.d.now(); b.d.note("! repaired: %s", c.what) })
+	switch b.hits {
+	case aSet, aService:
+		good.fatal = make(chan struct{})
+		b.install(b.r, good)
+		b.d.awaitServed(b.app)
+	case theJob:
+		b.d.awaitSuccess()
+	case theRegistry:
+		b.d.awaitSuccess()
+		b.d.awaitServed(b.d.apps...)
+	}
+}
+
+func (b blow) installFlaw(after time.Duration) {
+	v := b.version
+	v.flaw = func(ctx context.Context) error { pause(ctx, after); return errWork }
+	b.install(b.r, v)
+}
+
+func (b blow) failToOpen() {
+	b.installFlaw(oneOf(b.r, 0, 5*time.Second, 5*time.Second, upTo(b.r, 30*time.Second)))
+	time.Sleep(b.lasts)
+}
+
+func (b blow) hang()          { b.installFlaw(forever); time.Sleep(b.lasts) }
+func (b blow) die()           { b.killAll(); time.Sleep(b.lasts) }
+func (b blow) scaleToZero()   { b.retire(len(b.procs)); time.Sleep(b.lasts) }
+func (b blow) exitWithError() { close(b.version.fatal); time.Sleep(b.lasts) }
+
+func (b blow) loadSlowly() {
+	b.install(b.r, version{loads: within(b.r, 80*time.Second, b.lasts)})
+	b.d.awaitServed(b.app)
+}
+
+func (b blow) lackRoom() {
+	b.install(b.r, version{loads: b.version.loads, capacity: len(b.needs)/b.replicas - 1})
+	time.Sleep(b.lasts)
+}
+
+// flap keeps a shard from opening, but no cause lasts for a minute.
+func (b blow) flap() {
+	for end := b.d.now() + b.lasts; b.d.now() < end; {
+		b.lasts = within(b.r, 15*time.Second, 45*time.Second)
+		oneOf(b.r, b.failToOpen, b.hang, b.die, b.scaleToZero)()
+	}
+}
+
+func (b blow) crashLoop() {
+	lives, rests := within(b.r, 2*time.Second, 30*time.Second), upTo(b.r, 30*time.Second)
+	for end := b.d.now() + b.lasts; b.d.now() < end; time.Sleep(lives) {
+		b.killAll()
+		time.Sleep(rests)
+		b.installFlaw(forever)
+	}
+	b.killAll()
+}
+
+func (b blow) stopTimer() {
+	b.d.cron.stopped.Store(true)
+	time.Sleep(b.lasts)
+	b.d.cron.stopped.Store(false)
+}
+
+func (b blow) failJob() {
+	b.d.cron.failing.Store(true)
+	time.Sleep(b.lasts)
+	b.d.cron.failing.Store(false)
+}
+
+var deadLock = subject{"scope", "account/dead"}
+
+// dieInLock ends when another process takes the lock, or else after an hour.
+func (b blow) dieInLock() {
+	lock := func(name string, work func(*proc)) {
+		p := b.d.newMember(b.r, "teller", name)
+		b.d.startMember(p, func(c *client.Client) error {
+			defer p.stop()
+			return c.Lock(p.ctx, client.Scope{ID: deadLock.name}, func(context.Context, client.Token) error { work(p); return nil })
+		})
+		<-p.exited
+	}
+	lock("teller-0", (*proc).kill)
+	if b.d.has(withLongTail) {
+		time.Sleep(time.Hour + b.d.ttl)
+		return
+	}
+	time.Sleep(b.lasts)
+	lock("teller-1", func(*proc) {})
+}
+
+func (b blow) loseNodes(count int) {
+	for _, i := range b.r.Perm(len(b.d.targets))[:count] {
+		if n := b.d.cluster.Nodes[i]; b.r.IntN(4) == 0 {
+			b.d.cluster.Cut(n.Name)
+			defer b.d.cluster.Heal(n.Name)
+		} else {
+			testcluster.PowerOff([]*testcluster.Machine{n})
+			defer b.d.dropTarget(i)()
+			defer n.Start()
+		}
+	}
+	time.Sleep(b.lasts)
+}
+
+func (b blow) loseRegistry() {
+	if b.d.cluster == nil {
+		b.d.registry.stayAway(b.lasts)
+	} else {
+		b.loseNodes(len(b.d.targets))
+	}
+}
+
+func (b blow) flapRegistry() {
+	for end := b.d.now() + b.lasts; b.d.now() < end; time.Sleep(within(b.r, 5*time.Second, 20*time.Second)) {
+		if b.lasts = within(b.r, 5*time.Second, 40*time.Second); b.d.cluster == nil {
+			b.loseRegistry()
+		} else {
+			b.loseNodes(2)
+		}
+	}
+}

@@ -1,0 +1,282 @@
+//go:build setup
+
+package swarm
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
+)
+
+const (
+	ruleHeard    rule = "an outage of three minutes raises an alert, fails status and shows on a tile"
+	ruleNotLater rule = "no outage is reported later than in 0.8"
+	ruleNamed    rule = "an alert names each set or other scope that is not served"
+	ruleQuiet    rule = "routine operations raise no warning and log no error"
+	ruleOver     rule = "an alarm ends after its cause, within the window that it states"
+	ruleUnknown  rule = "a figure is unknown exactly when no ready node supplied it"
+)
+
+const (
+	alertPrefix = "Leadership"
+	heardWithin = 3 * time.Minute
+	// quietFor is the longest wait that must raise nothing: a minute, less the second in which a drill notices an outage.
+	quietFor = 59 * time.Second
+	// statusSettles is how long status and the tiles may remember a crash loop.
+	statusSettles = 70 * time.Second
+)
+
+// A drillLog is the truth of a drill, and what its operator was told. The history's mu guards it.
+type drillLog struct {
+	plan       drillPlan
+	monitoring monitoring
+	causes     []*cause
+	outages    []*outage
+	errors     []loggedError
+	sights     []*sight
+}
+
+// A subject is a set or another scope, as an alert's label names it.
+type subject struct{ label, name string }
+
+// A cause is a routine operation or an incident, until users are served again.
+type cause struct {
+	span
+	what            string
+	repaired        time.Duration
+	hits            victim
+	subject         subject // zero if it can affect any
+	raises          []string
+	orderly, sudden bool
+}
+
+// An outage is a time in which a scope was wanted and not served.
+type outage struct {
+	span
+	subject subject
+	scope   string
+}
+
+type loggedError struct {
+	at   time.Duration
+	line string
+}
+
+// A sight is what an operator sees at one scrape.
+type sight struct {
+	at                 time.Duration
+	samples            map[string]string // by series
+	ready, statusReady bool              // a ready node answered the scrape, or status
+	verdict            health.Verdict
+	alerts, released   []alert // the warnings and worse of the shipped rules, and of those of 0.8
+	tiles              map[string]float64
+}
+
+type alert struct {
+	name     string
+	subject  subject
+	critical bool
+}
+
+func (a alert) String() string { return strings.TrimSuffix(a.name+":"+a.subject.name, ":") }
+
+func (a alert) among(names string) bool { return slices.Contains(strings.Fields(names), a.name) }
+
+func (s *sight) fires(names string) bool {
+	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among(names) })
+}
+
+func (s *sight) names(who subject) bool {
+	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.subject == who })
+}
+
+// during reports whether the whole sight falls between two times.
+func (s *sight) during(from, to time.Duration) bool { return from <= s.at && s.at+monitorTimeout < to }
+
+// judge applies the rules of drills. It and the remaining methods need mu.
+func (d *drill) judge() {
+	for _, s := range d.sights {
+		d.judgeOutages(s)
+		d.judgeVotersAndJobs(s)
+		d.judgeAllClear(s)
+		d.judgeUnknown(s)
+		for _, a := range s.alerts {
+			d.judgeAlert(s, a)
+		}
+	}
+	for _, c := range d.causes {
+		if c.hits != nothing {
+			d.judgeDelay(c)
+		}
+	}
+	d.judgeErrors()
+}
+
+func (d *drill) fault(broken rule, s *sight, about, format string, a ...any) {
+	d.breach(broken, about, "at %.0f, "+format, append([]any{s.at.Seconds()}, a...)...)
+}
+
+// registryAway reports whether the registry was in trouble at some time of a span.
+func (d *drill) registryAway(during span) bool {
+	return slices.ContainsFunc(d.causes, func(c *cause) bool { return c.hits == theRegistry && during.meets(span{c.from, c.repaired}) })
+}
+
+func (d *drill) judgeOutages(s *sight) {
+	for _, o := range d.outages {
+		if !s.during(o.from+heardWithin, o.to) {
+			continue
+		}
+		// A registry cannot time what happened in its absence, so such an outage begins again at its return.
+		away, wasAway := d.registryAway(span{s.at, s.at}), d.registryAway(span{s.at - heardWithin, s.at + monitorTimeout})
+		if wasAway && !away && d.registryAway(span{o.from, o.from + heardWithin}) {
+			continue
+		}
+		// The alerts about past failovers end while an outage goes on, so they do not count.
+		d.requireAlarm(s, o.scope, slices.ContainsFunc(s.alerts, func(a alert) bool { return !a.among(failoverAlerts) }))
+		if wasAway {
+			continue
+		}
+		if !s.names(o.subject) && (o.subject.label == "set" || !d.seriesRunOut(s) || !s.fires("MoreNotServed")) {
+			d.fault(ruleNamed, s, o.scope, "the outage %v has only the alerts %v", o.span, s.alerts)
+		}
+		d.requireTile(s, o.scope, map[string]string{"set": "Shards not served", "scope": "Other scopes not served"}[o.subject.label])
+	}
+}
+
+// seriesRunOut reports whether metrics.leaderSeries is used up by scopes that are not served.
+func (d *drill) seriesRunOut(s *sight) bool {
+	scopes := map[string]bool{}
+	for series := range s.samples {
+		if strings.HasPrefix(series, "mesh_leadership_scope_unserved_seconds") {
+			_, scope, _ := strings.Cut(series, ",scope=")
+			scopes[scope] = true
+		}
+	}
+	return len(scopes) >= d.plan.leaderSeries
+}
+
+func (d *drill) judgeVotersAndJobs(s *sight) {
+	if d.registryAway(span{s.at - heardWithin, s.at + monitorTimeout}) {
+		return
+	}
+	for _, c := range d.causes {
+		switch {
+		case c.hits == aVoter && s.during(c.from+heardWithin, c.repaired):
+			d.requireAlarm(s, c.what, s.fires("VoterLost NodeDown"))
+			d.requireTile(s, c.what, "Voters missing")
+		case c.hits == theJob && s.during(c.from+heardWithin+d.plan.scrapeEvery, c.repaired):
+			d.requireAlarm(s, c.what, s.names(cronJob) || d.plan.leaderSeries == 0 && s.fires("MoreJobProblems"))
+		}
+	}
+}
+
+func (d *drill) requireAlarm(s *sight, about string, fires bool) {
+	if !fires || len(s.verdict.Troubles) == 0 {
+		d.fault(ruleHeard, s, about, "status is %s, and the alerts are %v", s.verdict.State, s.alerts)
+	}
+}
+
+func (d *drill) requireTile(s *sight, about, title string) {
+	if !slices.ContainsFunc(d.monitoring.tiles, func(t tile) bool { _, colour := t.shows(s); return t.Title == title && colour != "green" }) {
+		d.fault(ruleHeard, s, about, "the tile %q is green or missing: %v", title, s.tiles)
+	}
+}
+
+// judgeDelay compares the first alerts of an incident with those of 0.8's rules. Those read today's metrics, so the time that
+// 0.8's nodes took to report a death is checked as well.
+func (d *drill) judgeDelay(c *cause) {
+	var warned, paged bool
+	var before []alert
+	deadline := c.from + d.ttl + core.DefaultMaxElectionWindow + 3*time.Second
+	for _, s := range d.sights {
+		if s.during(c.from, c.repaired) {
+			warned, paged = warned || len(s.alerts) > 0, paged || slices.ContainsFunc(s.alerts, func(a alert) bool { return a.critical })
+			for _, a := range s.released {
+				due := slices.Contains(c.raises, a.name) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
+				if due && (!warned || a.critical && !paged) {
+					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
+				}
+			}
+			if c.sudden && !warned && s.at > deadline && !d.registryAway(span{c.from - d.recovery(), s.at}) {
+				d.fault(ruleNotLater, s, c.what, "no alert has reported the death")
+			}
+		}
+		before = s.released
+	}
+}
+
+// judgeAlert looks for the latest cause of an alert.
+func (d *drill) judgeAlert(s *sight, a alert) {
+	var none subject
+	var until time.Duration
+	concerns := func(who subject) bool { return a.subject == none || who == none || who == a.subject }
+	for _, c := range d.causes {
+		if c.from <= s.at+monitorTimeout && concerns(c.subject) && slices.Contains(c.raises, a.name) {
+			until = max(until, c.to)
+		}
+	}
+	for _, o := range d.outages {
+		if o.from+quietFor < min(o.to, s.at) && concerns(o.subject) && a.among(loadAlerts) {
+			until = max(until, o.to)
+		}
+	}
+	switch window := d.monitoring.endsAfter[a.name]; {
+	case until == 0:
+		d.fault(ruleQuiet, s, a.String(), "it fires without a cause")
+	case s.at > until+window+d.plan.scrapeEvery+5*time.Second:
+		d.fault(ruleOver, s, a.String(), "it still fires; its cause ended at %.0f, and it states a window of %v", until.Seconds(), window)
+	}
+}
+
+func (d *drill) judgeErrors() {
+	for _, e := range d.errors {
+		lately := span{e.at - statusSettles, e.at}
+		if e.at < d.ended && !slices.ContainsFunc(d.causes, func(c *cause) bool { return c.hits != nothing && c.meets(lately) }) &&
+			!slices.ContainsFunc(d.outages, func(o *outage) bool { return o.to-o.from > quietFor && o.meets(lately) }) {
+			d.breach(ruleQuiet, "the log", "at %.0f: %s", e.at.Seconds(), e.line)
+		}
+	}
+}
+
+// judgeAllClear requires that status and the tiles are healthy while nothing happens.
+func (d *drill) judgeAllClear(s *sight) {
+	lately := span{s.at - statusSettles, s.at + monitorTimeout}
+	if slices.ContainsFunc(d.causes, func(c *cause) bool { return c.meets(lately) }) ||
+		slices.ContainsFunc(d.outages, func(o *outage) bool { return o.meets(lately) }) {
+		return
+	}
+	if len(s.verdict.Troubles) > 0 {
+		d.fault(ruleOver, s, "status", "all is well, but it reports %v", s.verdict.Troubles)
+	}
+	for _, t := range d.monitoring.tiles {
+		if text, colour := t.shows(s); (colour == "red" || colour == "orange") && !strings.Contains(t.Targets[0].Expr, "$__range") {
+			d.fault(ruleOver, s, t.Title, "all is well, but the tile shows %s in %s", text, colour)
+		}
+	}
+}
+
+func (d *drill) judgeUnknown(s *sight) {
+	for _, t := range d.monitoring.tiles {
+		text, colour := t.shows(s)
+		_, known := s.tiles[t.Title]
+		switch {
+		case !s.ready && (colour == "green" || text != "unknown" && colour != "red"):
+			d.fault(ruleUnknown, s, t.Title, "no node is ready, but the tile shows %s in %s", text, colour)
+		case s.ready && !known && !d.lacksSeriesFor(t):
+			d.fault(ruleUnknown, s, t.Title, "a node is ready, but the tile shows %s", text)
+		}
+	}
+	if s.statusReady {
+		return
+	}
+	if len(s.verdict.Troubles) == 0 || slices.ContainsFunc(s.verdict.Sets, func(set health.Set) bool { return !strings.Contains(set.Text, "unknown") }) {
+		d.fault(ruleUnknown, s, "status", "no node is ready, but it shows %v and %v", s.verdict.Sets, s.verdict.Troubles)
+	}
+}
+
+func (d *drill) lacksSeriesFor(t tile) bool {
+	return t.Title == "Leader of global-control" && d.plan.leaderSeries == 0
+}
