@@ -148,6 +148,8 @@ func drawbackOf(protocol uint32) string {
 		return "shards are placed without regard to capacities, new or stopping workers, and former owners"
 	case protocol == 7:
 		return "workers get more shards even if they do not open them"
+	case protocol == 8:
+		return "shards that load slowly can pile up on one worker"
 	}
-	return "shards that load slowly can pile up on one worker"
+	return "failed services look idle, and retries hide how long a shard has been down"
 }
