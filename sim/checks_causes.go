@@ -5,12 +5,15 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
 )
 
 // lossCauses holds everything that may end a leadership, for [check.CausedLossProperty]. It is taken from what
 // members and gossip really said, not from the registry's account of it.
 type lossCauses struct {
+	unsentFailures map[*lease.Member][]core.Token // whose release has not been requested yet
+
 	resigned, asked, evicted map[uint64]bool         // by fence
 	closed, replaced         map[core.SessionID]bool // at the member's request
 	released                 map[core.SessionID]bool // an elector has given its Lease up
@@ -24,6 +27,7 @@ func newLossCauses() lossCauses {
 		resigned: map[uint64]bool{}, asked: map[uint64]bool{}, evicted: map[uint64]bool{},
 		closed: map[core.SessionID]bool{}, replaced: map[core.SessionID]bool{}, suspectedAt: map[*member]int64{},
 		exited: map[core.SessionID]bool{}, released: map[core.SessionID]bool{}, takes: map[string]bool{},
+		unsentFailures: map[*lease.Member][]core.Token{},
 	}
 }
 
@@ -43,6 +47,21 @@ func (c *lossCauses) requested(messages []core.MemberMessage) {
 	}
 }
 
+// checkFailuresSent checks that the first request that releases failed work says so.
+func (c *checks) checkFailuresSent(m *lease.Member, messages []core.MemberMessage) {
+	for i := 0; i < len(messages) && len(c.causes.unsentFailures[m]) > 0; i++ {
+		resign, closing := messages[i].Command.GetResign(), messages[i].Command.GetCloseSession()
+		c.causes.unsentFailures[m] = slices.DeleteFunc(c.causes.unsentFailures[m], func(t core.Token) bool {
+			released := closing.GetSession() == uint64(t.Session) ||
+				resign.GetSession() == uint64(t.Session) && slices.ContainsFunc(resign.GivenUp, func(l *logpb.Leadership) bool { return l.Fence == t.Fence })
+			if released && len(resign.GetFinished()) == 0 && !slices.Contains(slices.Concat(resign.GetFailed(), closing.GetFailed()), t.Fence) {
+				c.failf(check.TrueVacancyProperty, t.Scope, "{%v} does not say that the work under fence %d has failed", messages[i].Command, t.Fence)
+			}
+			return released
+		})
+	}
+}
+
 // checkCause checks that what a record gives as the reason for the end of a leadership has happened.
 func (c *checks) checkCause(r *core.Record) {
 	kind, id := core.EventKind(r.Kind), core.SessionID(r.Session)
@@ -52,6 +71,9 @@ func (c *checks) checkCause(r *core.Record) {
 	}
 	if !kind.EndsLeadership() {
 		return
+	}
+	if core.DetailsOf(r).WorkFailed {
+		c.w.probe("service failed")
 	}
 	caused := c.causes.resigned[r.Fence] || c.causes.takes[r.CorrelationId]
 	switch r.Reason {

@@ -99,7 +99,7 @@ var mustHit = []expectedProbes{
 	{runs: 5_000, names: []string{
 		"ASSIGNED", "unassigned", "STEPPED_DOWN assign", "operator refused stale-token", "zone drained", "process drained",
 		"elected as assigned", "elected as stable", "elected as zone", "elected as spread", "elected as former-owner", "STEPPED_DOWN shutdown",
-		"shard opened", "shard failed to open", "EXPIRED lease-lapsed", "registrar crashed amid a queue",
+		"shard opened", "shard failed to open", "EXPIRED lease-lapsed", "registrar crashed amid a queue", "service failed",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
 	{runs: 5_000, only: LogRaft, names: []string{"process-gone", "renewal during a write"}},

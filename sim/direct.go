@@ -146,6 +146,7 @@ func (m copyMember) Turn() lease.MemberEmission {
 	}
 	m.core.Tick(now)
 	out := m.core.TakeOutput()
+	m.w.checks.checkFailuresSent(m.core, out.Messages)
 	if id := m.core.Session(); id != 0 {
 		m.session, m.w.checks.owners[id] = id, m.member
 	}

@@ -185,6 +185,7 @@ func (m *member) turn() {
 	m.noteKeepalives(now, out.Messages)
 	m.entitled.sent(out.Messages, now, m.w.scenario.Epsilon.Shrink(m.ttl))
 	m.w.checks.causes.requested(out.Messages)
+	m.w.checks.checkFailuresSent(m.core, out.Messages)
 	m.w.checks.noteRestChanges(out.Messages)
 	m.w.checkLease(m, now)
 	m.w.checkLeaseEarned(m, now)

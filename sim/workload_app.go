@@ -119,7 +119,7 @@ func (a *app) changed(c *lease.MemberChange) {
 func (a *app) finish(t core.Token) {
 	wl := &a.m.w.scenario.Workload
 	if wl.StuckOneIn == 0 || a.m.w.workload.rng.IntN(wl.StuckOneIn) > 0 {
-		a.after(wl.FinishMax.D(), func() { a.mayLapse(t); a.giveUp(t) })
+		a.after(wl.FinishMax.D(), func() { a.mayLapse(t); a.mayFail(t); a.giveUp(t) })
 		return
 	}
 	a.after(wl.FinishMax.D(), func() {
@@ -221,6 +221,7 @@ func (a *app) resign(now core.Time) {
 	a.m.w.stats.Resignations++
 	t := held[a.m.w.workload.rng.IntN(len(held))].Token
 	a.mayLapse(t)
+	a.mayFail(t)
 	a.giveUp(t)
 }
 
@@ -228,6 +229,15 @@ func (a *app) resign(now core.Time) {
 func (a *app) mayLapse(t core.Token) {
 	if t.Fence%5 == 0 {
 		a.m.core.MarkLapsed(t.Scope, t.Fence)
+	}
+}
+
+// mayFail blames failed work for the end of one leadership in three. The caller must release it at once.
+func (a *app) mayFail(t core.Token) {
+	if held, holds := a.m.believes(t.Scope); holds && held.Fence == t.Fence && t.Fence%3 == 0 {
+		a.m.core.MarkFailed(t.Scope, t.Fence)
+		unsent := a.m.w.checks.causes.unsentFailures
+		unsent[a.m.core] = append(unsent[a.m.core], t)
 	}
 }
 
@@ -258,6 +268,7 @@ func (a *app) close(now core.Time) {
 	m.w.stats.Closes++
 	if held := m.core.Held(now); len(held) > 0 {
 		a.mayLapse(held[0].Token)
+		a.mayFail(held[len(held)-1].Token)
 	}
 	m.core.Close()
 	m.w.After(min(3*m.ttl, 10*sec), func() {

@@ -26,13 +26,18 @@ func taskSelector(i int) *logpb.Selector {
 // demand campaigns for a task for a while. It then withdraws, and releases the task if it has got it.
 func (a *app) demand(core.Time) {
 	m := a.m
-	sel := taskSelector(m.w.workload.rng.IntN(taskCount))
-	if err := m.core.Stand(sel, int32(m.w.workload.rng.IntN(2))); err != nil {
+	task, stand := m.w.workload.rng.IntN(taskCount), m.core.Stand
+	if (task+m.index)%2 == 0 { // each task is a lock for some members, and a service for the others
+		stand = m.core.StandAsLock
+	}
+	sel := taskSelector(task)
+	if err := stand(sel, int32(m.w.workload.rng.IntN(2))); err != nil {
 		panic(err) // the selector is valid
 	}
 	a.after(3*sec, func() {
 		m.core.Withdraw(sel)
 		if t, holds := m.believes(sel.Id); holds {
+			a.mayFail(t)
 			a.giveUp(t)
 		}
 	})

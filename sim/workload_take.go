@@ -33,6 +33,7 @@ func (l *workload) take(session core.SessionID, won func(core.Token, *jobRun)) {
 		work.Session, work.Fence, work.MaxAttempts = 1, 1, pick[uint32](l.rng, 0, 1, 2) // the registry fills the first two in
 		stand.Run, run = work, &jobRun{key: work.Key, followed: followed, relocatedAt: w.relocatedAt}
 	}
+	stand.Lock = run == nil
 	sent := l.order(commandOf(stand))
 	w.checks.causes.takes[sent.command.CorrelationId] = run != nil
 	sent.then = func(r *core.Result) {

@@ -136,6 +136,8 @@ const (
 	QueueDeadlineProperty Property = "QueueDeadline"
 	// FormerOwnerProperty is broken when a shard forgets its former owner, or passes it over without a reason.
 	FormerOwnerProperty Property = "FormerOwner"
+	// TrueVacancyProperty is broken when a member or the registry loses or invents the failure of a service, or the mark of a lock.
+	TrueVacancyProperty Property = "TrueVacancy"
 	// ShutdownProperty is broken when a stopping process waits without a cause, or is asked before its successor has prepared.
 	ShutdownProperty Property = "Shutdown"
 	// MetPlacementProperty is broken when a healthy registrar leaves a scope in a drained zone, or outside a better one.

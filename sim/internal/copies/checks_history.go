@@ -17,7 +17,7 @@ import (
 )
 
 // A registry starts at directProtocol, unless a copy of an earlier release creates it.
-const oldProtocol, directProtocol = 5, 9
+const oldProtocol, directProtocol = 5, 10
 
 // oldVersion returns the protocol of the world's old copies.
 func (w *World) oldVersion() uint32 {

@@ -37,6 +37,7 @@ func (s *Step) checkAudit() {
 		} else {
 			s.checkRequester(r)
 			s.checkLapseRecord(r)
+			s.checkFailureRecord(r)
 		}
 		if kind := core.EventKind(r.Kind); kind == core.EventElected || kind == core.EventDrainRequested || kind.EndsLeadership() {
 			s.checkLeadershipRecord(r)

@@ -37,7 +37,7 @@ func (s *Step) openSession(c *logpb.OpenSession) {
 }
 
 func sameStand(a, b *logpb.Stand) bool {
-	return a.Priority == b.Priority && a.Reports == b.Reports && core.SameSelector(a.Selector, b.Selector)
+	return a.Priority == b.Priority && a.Reports == b.Reports && a.Lock == b.Lock && core.SameSelector(a.Selector, b.Selector)
 }
 
 // live checks the answer to a command about a session, and returns the session if the command was accepted.

@@ -113,6 +113,7 @@ func (s *Step) recorded(scope string, kind core.EventKind) int {
 func (s *Step) checkChanged(had, sc *logpb.Scope) {
 	id := sc.Spec.Id
 	s.checkLeaseFollows(had, sc)
+	s.checkLockMark(had, sc)
 	if had == nil || s.recorded(id, core.EventScopeRetired) > 0 {
 		return
 	}
@@ -137,7 +138,8 @@ func (s *Step) checkChanged(had, sc *logpb.Scope) {
 		}
 	case had.Leader != 0:
 		s.sound(sc.VacantSinceNs == s.vacantSince(had, sc), id, "the vacancy of %s does not begin when its leadership ended", id)
-		s.sound(len(s.Outcome.Commands) > 1 || sc.Abandoned == (sc.OnDemand && s.recorded(id, core.EventSteppedDown) == 0 && !s.cutsNoWork(had)), id,
+		expired := s.recorded(id, core.EventSteppedDown) == 0
+		s.sound(len(s.Outcome.Commands) > 1 || sc.Abandoned == (sc.OnDemand && (expired && !s.cutsNoWork(had) || s.serviceFailed(had))), id,
 			"%s must count as abandoned if and only if it is on demand and its leader failed", id)
 	}
 }
