@@ -49,6 +49,11 @@ export interface Result {
 
 export type Outcome = Claim & Result
 
+/** The fencing tokens under which the work of a service has failed. */
+export interface Failures {
+  failed?: number[]
+}
+
 export interface Resignation {
   givenUp?: Claim[]
   finished?: Outcome[]

@@ -2,8 +2,8 @@ import { Client, type Scopes } from './client.js'
 import type { JobResult } from './job.js'
 import type { Leader } from './leaders.js'
 import type { JobLease, Work } from './lease.js'
-import { checkNames, clientNames, jobNames, leadNames, periodNames, readNames, runNames } from './options.js'
-import type { ClientOptions, JobOptions, LeadOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
+import { checkNames, clientNames, jobNames, lockNames, periodNames, readNames, runNames } from './options.js'
+import type { ClientOptions, JobOptions, LockOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
 import type { OneScope } from './scope.js'
 import type { LeadershipEvent } from './watch.js'
 
@@ -14,8 +14,8 @@ export async function run(scopes: Scopes, work: Work, options?: ClientOptions & 
 }
 
 /** {@link Client.lead} on a client for this call alone. */
-export async function lead<T>(scope: OneScope, work: Work<T>, options?: ClientOptions & LeadOptions): Promise<T> {
-  const [client, own] = split('lead', leadNames, options)
+export async function lead<T>(scope: OneScope, work: Work<T>, options?: ClientOptions & LockOptions): Promise<T> {
+  const [client, own] = split('lead', lockNames, options)
   return client.lead(scope, work, own)
 }
 

@@ -41,7 +41,7 @@ export class Campaign {
       forget()
       this.#stopping.abort()
       await Promise.all(this.#working)
-      await this.#member.close()
+      await this.#member.close(this.#resignations?.failures())
     }
   }
 
@@ -68,7 +68,7 @@ export class Campaign {
       return
     }
     this.#busy.add(scope)
-    const work = this.#work(leadership)
+    const work = this.#work(leadership, resignations)
     this.#working.add(work)
     const inTime = await leadership.outlast(work, this.settings.grace)
     resign(!inTime || await work > 0)
@@ -80,12 +80,13 @@ export class Campaign {
   }
 
   // Resolves to how long to back off before the next election.
-  async #work(leadership: Leadership): Promise<number> {
+  async #work(leadership: Leadership, resignations: Resignations): Promise<number> {
     const { scope } = leadership.token, began = now()
     let failed = false
     try {
       await perform(this.work, leaseOf(leadership).lease, this.settings.log)
     } catch (error) {
+      if (leadership.held() && !this.#stopping.signal.aborted) resignations.markFailed(leadership)
       failed = leadership.held() || !onlySaysStop(error)
       if (failed) this.settings.log(`the work for ${scope} failed`, error)
     }

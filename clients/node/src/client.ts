@@ -4,8 +4,8 @@ import { Job, type JobResult } from './job.js'
 import { readLeader, type Leader } from './leaders.js'
 import { leaseOf, type JobLease, type Work } from './lease.js'
 import { Nodes } from './nodes.js'
-import { checkNames, clientNames, jobNames, leadNames, periodNames, readNames, runNames } from './options.js'
-import type { ClientOptions, JobOptions, LeadOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
+import { checkNames, clientNames, jobNames, lockNames, periodNames, readNames, runNames } from './options.js'
+import type { ClientOptions, JobOptions, LockOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
 import { periodAt } from './period.js'
 import { checkScopeId, standFor, type OneScope, type Scope } from './scope.js'
 import { Settings } from './settings.js'
@@ -48,8 +48,8 @@ export class Client {
   }
 
   /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
-  async lead<T>(scope: OneScope, work: Work<T>, options: LeadOptions = {}): Promise<T> {
-    checkNames('client.lead', options, leadNames)
+  async lead<T>(scope: OneScope, work: Work<T>, options: LockOptions = {}): Promise<T> {
+    checkNames('client.lead', options, lockNames)
     checkServiceTtl(this.#settings.store)
     checkWork(work)
     return new Turn(this.#settings, scope, options).take(({ leadership }) => perform(work, leaseOf(leadership).lease, this.#settings.log))

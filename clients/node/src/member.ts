@@ -1,4 +1,4 @@
-import type { Opened } from './api.js'
+import type { Failures, Opened } from './api.js'
 import { isRefused, Unavailable } from './errors.js'
 import type { Leadership } from './leadership.js'
 import { Nodes } from './nodes.js'
@@ -51,10 +51,10 @@ export class Member {
   }
 
   /** Releases all scopes and connections. If no node confirms that, the session expires. */
-  async close(): Promise<void> {
+  async close(failures: Failures = {}): Promise<void> {
     const session = this.#session
     if (session && this.#id) {
-      const patience = session.valid() ? this.settings.ttl : session.expiry - now(), body = session.releaseFields()
+      const patience = session.valid() ? this.settings.ttl : session.expiry - now(), body = { ...session.releaseFields(), ...failures }
       session.end('the scope was released')
       await within(Math.min(patience, closeWithin), giveUp => this.nodes.command(`${session.path}/close`, body, giveUp, ofRelease))
         .then(() => { this.#id = 0 }, () => undefined)

@@ -164,8 +164,7 @@ export class Nodes {
           fields.requestId = randomUUID()
           continue
         }
-        if (!isRefused(error, 'invalid') || !optional.includes(error.field) || fields[error.field] === undefined) throw error
-        fields[error.field] = undefined
+        if (!isRefused(error, 'invalid') || !omit(fields, error.field, optional)) throw error
       }
     }
   }
@@ -250,4 +249,13 @@ export async function accepted(response: Answer, { tokenFile }: Settings): Promi
   const refusal = new Refused(code, detail + origin, field)
   if (code === 'overloaded') retryAfter.set(refusal, response.headers['retry-after'])
   throw refusal
+}
+
+/** Removes a field that an older node has refused. It returns false if the request needs the field, or does not have it. */
+function omit(fields: Record<string, unknown>, refused: string, optional: string[]): boolean {
+  const isMark = refused.endsWith('asLock'), name = isMark ? 'asLock' : refused // it is optional wherever a request has a candidacy
+  const places = isMark ? [fields, fields.stand, fields.stands].flat() : optional.includes(name) ? [fields] : []
+  const place = (places as (Record<string, unknown> | undefined)[]).find(each => each?.[name] !== undefined)
+  if (place) place[name] = undefined
+  return place !== undefined
 }

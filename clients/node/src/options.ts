@@ -61,6 +61,14 @@ export interface LeadOptions extends RunOptions {
   timeout?: number | undefined
 }
 
+export interface LockOptions extends LeadOptions {
+  /**
+   * True if the scope needs a leader only while somebody wants it. If this process dies inside the work, an undeclared scope
+   * then alerts for an hour, and not until it is led again or retired.
+   */
+  lock?: boolean | undefined
+}
+
 export interface JobOptions extends LeadOptions {
   /** How many runs of the key may begin, among all processes. With 1, the key runs at most once. */
   attempts?: number | undefined
@@ -89,6 +97,7 @@ export const clientNames: Names<ClientOptions> = {
 }
 export const runNames: Names<RunOptions> = { signal: true, kind: true }
 export const leadNames: Names<LeadOptions> = { ...runNames, wait: true, timeout: true }
+export const lockNames: Names<LockOptions> = { ...leadNames, lock: true }
 export const jobNames: Names<JobOptions> = { ...leadNames, attempts: true, maxRunTime: true, overdueAfter: true }
 export const periodNames: Names<PeriodOptions> = { ...jobNames, timeZone: true }
 export const readNames: Names<ReadOptions> = { signal: true }

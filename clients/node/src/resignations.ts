@@ -1,8 +1,8 @@
-import type { Claim } from './api.js'
+import type { Claim, Failures } from './api.js'
 import { isRefused, Unavailable } from './errors.js'
 import type { Leadership } from './leadership.js'
 import type { Nodes } from './nodes.js'
-import type { Session } from './session.js'
+import { ofRelease, type Session } from './session.js'
 
 const maxBatch = 200
 
@@ -10,6 +10,7 @@ const maxBatch = 200
 export class Resignations {
   readonly #givenUp: Claim[] = []
   readonly #resting = new Map<string, boolean>()
+  readonly #failed = new Set<number>() // fencing tokens, until a node has confirmed their release
   #sending = false
 
   constructor(private readonly nodes: Nodes, private readonly session: Session) {}
@@ -20,6 +21,17 @@ export class Resignations {
     this.#givenUp.push(leadership.claim)
     if (rest) this.#resting.set(leadership.token.scope, true)
     void this.#flush()
+  }
+
+  /** Has the release of a leadership say that its work has failed. */
+  markFailed(leadership: Leadership): void {
+    this.#failed.add(leadership.claim.fenceToken)
+  }
+
+  /** Returns what a release must say about failed work. The default suits the close of the session, which may overtake resignations. */
+  failures(among = [...this.#failed]): Failures {
+    const failed = among.filter(fence => this.#failed.has(fence)).slice(0, maxBatch)
+    return failed.length > 0 ? { failed } : {}
   }
 
   ready(scope: string): void {
@@ -46,16 +58,18 @@ export class Resignations {
       (rest ? rests : ready).push(scope)
       this.#resting.delete(scope)
     }
+    const givenUp = this.#givenUp.splice(0, maxBatch), fences = givenUp.map(claim => claim.fenceToken)
     try {
-      await this.#send({ givenUp: this.#givenUp.splice(0, maxBatch), rests, ready })
+      await this.#send({ givenUp, rests, ready, ...this.failures(fences) })
     } catch (error) {
       if (!isRefused(error, 'not-leader')) throw error
       if (rests.length + ready.length > 0) await this.#send({ rests, ready }) // the scopes had been taken away already
     }
+    for (const fence of fences) this.#failed.delete(fence)
   }
 
   async #send(body: object): Promise<void> {
-    const { path, ended, grants } = this.session
-    grants.saw((await this.nodes.command<{ revision: number }>(`${path}/resign`, { ...body, base: grants.cursor }, ended)).revision)
+    const { path, ended, grants } = this.session, request = { ...body, base: grants.cursor }
+    grants.saw((await this.nodes.command<{ revision: number }>(`${path}/resign`, request, ended, ofRelease)).revision)
   }
 }

@@ -20,6 +20,7 @@ export type OneScope = string | Scope & { id: string }
 export interface Stand {
   selector: Omit<Scope, 'priority'>
   priority: number | undefined
+  asLock?: true
 }
 
 const scopeNames: Names<Scope> = { id: true, kind: true, namespace: true, labels: true, priority: true }

@@ -13,7 +13,7 @@ const warmEvery = 5000
 const viewsAmidTakes = 25 // between two long polls, which would otherwise repeat the answer to every take
 
 /** The fields of a resignation or a close that nodes before 0.8 refuse. */
-export const ofRelease = ['lapsed']
+export const ofRelease = ['lapsed', 'failed']
 
 /** Renews one session, keeps its lease, and reports its elections. Its calls keep the process alive, and it does not. */
 export class Session {

@@ -165,7 +165,8 @@ export class SharedSession {
     this.#checkAt = Infinity
     await Promise.all([...this.#slots.values()].map(async slot => {
       const nodes = new Nodes(this.settings, { uses: this.owner.sockets })
-      const error = await nodes.call({ path: checkGrant, body: slot.wish, expect: ['denied'] }).catch((refusal: unknown) => refusal)
+      const body = { selector: slot.wish.selector }
+      const error = await nodes.call({ path: checkGrant, body, expect: ['denied'] }).catch((refusal: unknown) => refusal)
       if (!isRefused(error, 'denied')) return
       slot.leadership?.stop(error.message)
       slot.endWait(error)

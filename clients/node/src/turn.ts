@@ -2,7 +2,7 @@ import type { Result } from './api.js'
 import { Contender, type Begun, type Wish } from './contender.js'
 import { GaveUp, messageOf, NotRecorded, Unavailable } from './errors.js'
 import type { Key } from './key.js'
-import type { LeadOptions } from './options.js'
+import type { LockOptions } from './options.js'
 import { failureOf } from './outcome.js'
 import { lateBy, overtime, sendsWithin, silence } from './overtime.js'
 import { checkScopeId, standFor, type OneScope, type Stand } from './scope.js'
@@ -24,8 +24,10 @@ export class Turn implements Wish {
   readonly #left = new AbortController()
   readonly #timeout: number
 
-  constructor(private readonly settings: Settings, scope: OneScope, readonly options: LeadOptions) {
-    this.stand = standFor(scope, options.kind)
+  constructor(private readonly settings: Settings, scope: OneScope, readonly options: LockOptions) {
+    const { lock = false } = options
+    if (typeof lock !== 'boolean') throw new TypeError(`invalid lock of type ${typeof lock}; use true or false`)
+    this.stand = { ...standFor(scope, options.kind), ...lock && { asLock: true } }
     this.scope = checkScopeId(this.stand.selector.id)
     const { timeout = Infinity, wait } = options
     this.waits = checkDuration('timeout', timeout, 0) > 0 && wait !== false

@@ -21,7 +21,7 @@ from ._errors import (
 )
 from ._lease import Lease, Outcome
 from ._migration import guard_sql
-from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope
+from ._options import ClusterOptions, JobOptions, LeadOptions, LockOptions, Options, Scope
 from ._postgres import fenced
 from ._testing import close, end_lease
 from ._threads import lead, leader, once, once_per, run, watch
@@ -39,6 +39,7 @@ __all__ = [
     "LeadershipError",
     "Lease",
     "LeaseEnded",
+    "LockOptions",
     "NoAttemptsLeft",
     "NotRecorded",
     "Options",

@@ -25,7 +25,9 @@ _DELAYS_EXIT = 2  # seconds, for the pending request of a call whose work never 
 
 
 class Call(Holder):
-    def __init__(self, scope: str | Scope, options: LeadOptions, *, is_job: bool = False) -> None:
+    def __init__(self, scope: str | Scope, options: LeadOptions, *, is_job: bool = False, as_lock: bool = False) -> None:
+        if type(as_lock) is not bool:
+            raise ValueError(f"invalid lock {as_lock!r:.100}; use True or False")
         if not isinstance(scope, str | Scope) or not (scope.id if isinstance(scope, Scope) else scope):
             raise ValueError(f"invalid scope {scope!r:.100}; this call needs one scope with an id, such as billing/eu")
         scopes, timeout = scope_list(scope, options.get("kind", "")), options.get("timeout")
@@ -39,6 +41,8 @@ class Call(Holder):
         self.pool = pool_for(identity)
         super().__init__(identity.ttl, options, Monitor(self.pool.lock, self.pool.gate))  # keepalives skip the gate
         (self.stand,) = identity.request["stands"]
+        if as_lock:
+            self.stand = {**self.stand, "asLock": True}
         self.key: Key | None = None
         self.terms: Json = {"fixedTtl": "ttl" in options, "noWait": not self.waits, **durations(timeout=timeout)}
         self.times: Json = {}  # the limits of a job's run

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Callable, Iterator
 
 from . import _clock, _native
-from ._completion import UnfinishedWork
+from ._completion import UnfinishedWork, is_failed_exit
 from ._errors import LeadershipError, LeaseEnded, Refused, StaleToken
 from ._holder import Holder
 from ._identity import Identity
@@ -97,7 +97,11 @@ class Campaign(Holder):
         failed = False
         try:
             yield
+        except SystemExit as error:
+            failed = is_failed_exit(error)
+            raise
         except UnfinishedWork:
+            failed = True
             raise
         except StaleToken as error:  # expected of a former leader, so it needs no traceback
             failed = True
@@ -186,7 +190,7 @@ class Campaign(Holder):
     def _resign(self, session: Session, request: Json) -> None:
         try:
             self._nodes.command(
-                f"/control/sessions/{session.id}/resign", {**request, "base": session.cursor}, self._is_out_of_time
+                f"/control/sessions/{session.id}/resign", {**request, "base": session.cursor}, self._is_out_of_time, OF_RELEASE
             )
         except Refused as refusal:
             if refusal.code != "not-leader":
@@ -195,10 +199,11 @@ class Campaign(Holder):
     def _close_session(self) -> None:
         with self.changing():
             self.state.session.ended = True
+            failures = self.state.session.take_failures(list(self.state.session.failed))
         with contextlib.suppress(Unavailable, Refused):  # the session then expires
             if (session := self.state.session).id:
                 path = f"/control/sessions/{session.id}/close"
-                self._nodes.command(path, session.release_fields(), self._is_out_of_time, OF_RELEASE)
+                self._nodes.command(path, session.release_fields() | failures, self._is_out_of_time, OF_RELEASE)
         with self.changing():
             self._done = True
 

@@ -109,8 +109,19 @@ def _has_ended(part: Any) -> bool:
 
 def is_clean_exit(error: BaseException) -> bool:
     """Report whether the work ended itself with exit code 0. A signal handler that calls sys.exit(0) interrupts it instead."""
-    if not isinstance(error, SystemExit) or not (error.code is None or (isinstance(error.code, int) and error.code == 0)):
-        return False
+    return isinstance(error, SystemExit) and _is_zero(error) and _is_own(error)
+
+
+def is_failed_exit(error: SystemExit) -> bool:
+    """Like is_clean_exit, for any other exit code."""
+    return not _is_zero(error) and _is_own(error)
+
+
+def _is_zero(error: SystemExit) -> bool:
+    return error.code is None or (isinstance(error.code, int) and error.code == 0)
+
+
+def _is_own(error: SystemExit) -> bool:
     handlers = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
     cause: BaseException | None = error
     for _ in range(100):  # a framework may catch an interrupt and exit with code 0

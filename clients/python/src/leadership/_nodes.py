@@ -98,8 +98,14 @@ class Command:
         revision = re.search(r": (\d+)$", refusal.detail) if refusal.code == "too-old" else None
         if revision and int(revision[1]) > based.get("base", math.inf):  # normal for a member that has been idle
             based["base"], body["requestId"] = int(revision[1]), secrets.token_hex(16)
-        elif not (unknown and refusal.field in self._optional and body.pop(refusal.field, None) is not None):
+        elif not (unknown and self._omit(refusal.field)):
             raise refusal
+
+    def _omit(self, field: str) -> bool:
+        body = self.body
+        if field.endswith("asLock"):  # before 0.9; it is optional wherever a request has a candidacy
+            return any(stand.pop("asLock", False) for stand in (body, body.get("stand", {}), *body.get("stands", ())))
+        return field in self._optional and body.pop(field, None) is not None
 
 
 class Failover:

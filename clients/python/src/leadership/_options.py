@@ -103,6 +103,16 @@ class LeadOptions(Options, total=False):
     timeout: float | None
 
 
+class LockOptions(LeadOptions, total=False):
+    """The options of lead.
+
+    lock: True if the scope needs a leader only while somebody wants it. If this process dies inside the block, an undeclared
+        scope then alerts for an hour, and not until it is led again or retired.
+    """
+
+    lock: bool
+
+
 class JobOptions(LeadOptions, total=False):
     """The options of once and once_per.
 

@@ -141,8 +141,9 @@ class SharedSession(Campaign):
         return True
 
     async def _end_if_forbidden(self, slot: Slot) -> None:
+        request = {"selector": slot.stand["selector"]}
         try:
-            await self._pool.link(warns=False).send(_CHECK_GRANT, slot.stand, lambda: slot.session.ended)
+            await self._pool.link(warns=False).send(_CHECK_GRANT, request, lambda: slot.session.ended)
         except (Unavailable, Refused) as error:
             if isinstance(error, Refused) and error.code == "denied":
                 slot.call.stop(error)

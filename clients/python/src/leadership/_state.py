@@ -11,7 +11,7 @@ from collections.abc import Callable
 from ._options import Json
 
 OVERDUE = "it was released although its work has not returned"
-OF_RELEASE = ("lapsed",)
+OF_RELEASE = ("lapsed", "failed")
 
 _MAX_BATCH = 200  # scopes in one request
 _MAX_SPENT = 1 << 16
@@ -33,14 +33,20 @@ class Session:
     lapsed: bool = False  # it has ended because it was not renewed, and not at the member's wish
     grants: dict[str, Json] = dataclasses.field(default_factory=dict)
     rests: set[str] = dataclasses.field(default_factory=set)  # scopes for which the cluster may not elect this session
+    failed: dict[str, int] = dataclasses.field(default_factory=dict)  # by scope, the fences of failures that are not sent yet
 
     def lapse(self) -> None:
         if not self.ended:
             self.ended = self.lapsed = True
 
     def release_fields(self) -> Json:
-        """Return what a resignation or a close must say about the lease. Nodes before 0.8 refuse OF_RELEASE."""
+        """Return what a resignation or a close must say about the lease. Older nodes refuse OF_RELEASE."""
         return {"lapsed": True} if self.lapsed else {}
+
+    def take_failures(self, scopes: list[str]) -> Json:
+        """Return what the release of these scopes must say about failed work."""
+        fences = [self.failed.pop(scope) for scope in scopes if scope in self.failed]
+        return {"failed": fences[:_MAX_BATCH]} if fences else {}
 
 
 @dataclasses.dataclass(eq=False)
@@ -111,6 +117,7 @@ class State:
             return
         session.cursor, session.position, session.has_view = view["revision"], view.get("position", 0), True
         session.grants = {grant["token"]["scope"]: grant for grant in view["grants"] if not grant.get("prepare")}
+        session.failed = {scope: fence for scope, fence in session.failed.items() if scope in session.grants}
         if not view["live"]:
             session.lapse()
         self.advance(now)
@@ -170,6 +177,8 @@ class State:
         _, pause = self._backoff.pop(tenure.scope, (0, _MIN_PAUSE))
         if self.holds(tenure, now) and (failed or now - tenure.began < _SHORT_RUN):
             self._backoff[tenure.scope] = now + pause * random.uniform(0.5, 1), min(2 * pause, _MAX_PAUSE)
+        if failed and not tenure.reason:
+            tenure.session.failed[tenure.scope] = tenure.fence
         tenure.end("the work has returned", now)
         tenure.is_over = True
         del self.working[tenure.scope]
@@ -189,7 +198,7 @@ class State:
                     self._lose(tenure, f"{OVERDUE}: {tenure.reason}", now)
             rests = [scope for scope in released if self._must_rest(scope, now)]
             session.rests.update(rests)
-            return {"givenUp": claims, "rests": rests}
+            return {"givenUp": claims, "rests": rests, **session.take_failures(released)}
         if ready := [scope for scope in session.rests if not self._must_rest(scope, now)][:_MAX_BATCH]:
             session.rests.difference_update(ready)
             return {"ready": ready}

@@ -20,7 +20,7 @@ from ._job import Job
 from ._key import AlreadyDone
 from ._lease import Lease, Outcome
 from ._native import in_background
-from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
+from ._options import ClusterOptions, JobOptions, LockOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
 from ._watch import Event, Leader, Stream, read_leader
@@ -86,7 +86,7 @@ class _WatchedExit:
 class Lock:
     """What lead returns: a context manager, and a decorator that holds the scope during each call of a function."""
 
-    def __init__(self, scope: str | Scope, options: LeadOptions) -> None:
+    def __init__(self, scope: str | Scope, options: LockOptions) -> None:
         self._scope, self._options = scope, options
         self._statement: Callable[[], object] = bool
         self._watched: list[Callable[[], object]] = []
@@ -121,7 +121,7 @@ class Lock:
         return locked
 
 
-def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Lock:
+def lead(scope: str | Scope, **options: Unpack[LockOptions]) -> Lock:
     """Wait until this process leads scope, and release it at the end of the with block.
 
     The block must end soon after lease.held() turns false. With wait=False, raise Busy if another process leads. Raise GaveUp
@@ -132,9 +132,9 @@ def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Lock:
 
 
 @contextlib.contextmanager
-def _leading(scope: str | Scope, options: LeadOptions, statements: list[Callable[[], object]]) -> Iterator[Lease]:
-    check_names(options, LeadOptions)
-    call = Call(scope, options)
+def _leading(scope: str | Scope, options: LockOptions, statements: list[Callable[[], object]]) -> Iterator[Lease]:
+    check_names(options, LockOptions)
+    call = Call(scope, options, as_lock=options.get("lock", False))
     if statements:
         call.is_forsaken = lambda: not statements[0]()
     try:

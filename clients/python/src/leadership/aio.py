@@ -21,7 +21,7 @@ from ._job import Job
 from ._key import AlreadyDone
 from ._lease import BaseLease, Outcome
 from ._monitor import in_this_loop
-from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
+from ._options import ClusterOptions, JobOptions, LockOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
 from ._watch import Event, Leader, Stream, read_leader
@@ -89,10 +89,10 @@ def _needs_scope(make: Callable[P, T]) -> Callable[P, T]:
 
 @_needs_scope
 @contextlib.asynccontextmanager
-async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncIterator[Lease]:
+async def lead(scope: str | Scope, **options: Unpack[LockOptions]) -> AsyncIterator[Lease]:
     """Like leadership.lead. When the lease ends, the block is cancelled, and the with statement raises LeaseEnded."""
-    check_names(options, LeadOptions)
-    call = Call(scope, options)
+    check_names(options, LockOptions)
+    call = Call(scope, options, as_lock=options.get("lock", False))
     try:
         Contender(call).start()
         tenure = await call.monitor.wait_async(call.poll, call.due)
