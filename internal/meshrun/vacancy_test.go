@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/base/runenv"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/leadershiptest"
@@ -67,10 +68,7 @@ func TestOnlyAServiceThatFailsByItselfLeavesAnOutage(t *testing.T) {
 	}
 	for _, mode := range []string{"cluster", "direct"} {
 		virtual.Run(t, mode, func(t *testing.T) {
-			member := leadershiptest.NewMemory(t).Member
-			if mode == "cluster" {
-				member = leadershiptest.Start(t, leadershiptest.Options{}).Member
-			}
+			member := membersOf(t, mode)
 			for id, e := range endings {
 				c := member(client.Options{MemberID: id, TTL: DefaultTTL})
 				t.Log(id, e.end(t.Context(), c, client.Scope{ID: id}), c.Close())
@@ -87,4 +85,38 @@ func TestOnlyAServiceThatFailsByItselfLeavesAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A client campaigns for its first lock, and takes the next with one request.
+func TestALostLockIsAnOutageForAnHour(t *testing.T) {
+	for _, mode := range []string{"cluster", "direct"} {
+		virtual.Run(t, mode, func(t *testing.T) {
+			if mode == "cluster" && testing.Short() {
+				t.Skip("an hour of heartbeats takes seconds")
+			}
+			member := membersOf(t, mode)
+			c := member(client.Options{MemberID: "holder"})
+			for _, id := range []string{"campaigned", "taken"} {
+				if err := c.Lock(t.Context(), client.Scope{ID: id}, func(ctx context.Context, _ client.Token) error { jobcall.Lapsed(ctx); return nil }); err != nil {
+					t.Fatal(err)
+				}
+			}
+			_ = c.Close()
+			for _, want := range []uint32{2, 0} {
+				time.Sleep(31 * time.Minute) // virtual time
+				reader := member(client.Options{MemberID: "reader"})
+				status, err := controlpb.NewLeadershipMeshServiceClient(reader).ReadStatus(t.Context(), &controlpb.ReadStatusRequest{})
+				if _ = reader.Close(); err != nil || status.GetVacantScopes() != want {
+					t.Errorf("%d scopes lack a leader, want %d: %v", status.GetVacantScopes(), want, err)
+				}
+			}
+		})
+	}
+}
+
+func membersOf(t *testing.T, mode string) func(client.Options) *client.Client {
+	if mode == "cluster" {
+		return leadershiptest.Start(t, leadershiptest.Options{}).Member
+	}
+	return leadershiptest.NewMemory(t).Member
 }
