@@ -98,10 +98,12 @@ func (l *leading) pass(s os.Signal) {
 // passEarlierSignals handles the signals that were sent to this process before now. A service manager signals this
 // process and then CMD, and the report of CMD's exit can overtake the first signal.
 func (l *leading) passEarlierSignals() {
-	awaitHandlers()
-	barrier := make(chan os.Signal, 1)
-	signal.Notify(barrier, syscall.SIGTERM)
-	signal.Stop(barrier) // waits until the runtime has delivered the signals that it has handled
+	if l.job.start == nil { // a simulated machine gets no signals from the kernel
+		awaitHandlers()
+		barrier := make(chan os.Signal, 1)
+		signal.Notify(barrier, syscall.SIGTERM)
+		signal.Stop(barrier) // waits until the runtime has delivered the signals that it has handled
+	}
 	for range len(l.job.Signals) {
 		l.pass(<-l.job.Signals)
 	}
