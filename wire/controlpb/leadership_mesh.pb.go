@@ -86,7 +86,7 @@ type ReadStatusResponse struct {
 	Members uint32 `protobuf:"varint,10,opt,name=members,proto3" json:"members,omitempty"`
 	// How many of those members are cordoned or not alive.
 	AilingMembers uint32 `protobuf:"varint,11,opt,name=ailing_members,json=ailingMembers,proto3" json:"ailing_members,omitempty"`
-	// The first 20 members that are cordoned or not alive.
+	// Up to 20 members that are cordoned or not alive, with suspect and dead ones first.
 	Ailing []*Peer `protobuf:"bytes,12,rep,name=ailing,proto3" json:"ailing,omitempty"`
 	// The 20 scopes with the oldest pending handovers.
 	HandOvers []*Scope `protobuf:"bytes,13,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty"`
@@ -103,7 +103,7 @@ type ReadStatusResponse struct {
 	Processes uint32 `protobuf:"varint,18,opt,name=processes,proto3" json:"processes,omitempty"`
 	// How many of those processes are suspect or excluded from elections.
 	AilingProcessCount uint32 `protobuf:"varint,19,opt,name=ailing_process_count,json=ailingProcessCount,proto3" json:"ailing_process_count,omitempty"`
-	// The first 20 of those processes.
+	// Up to 20 of those processes, with suspect ones first.
 	AilingProcesses []*Process `protobuf:"bytes,20,rep,name=ailing_processes,json=ailingProcesses,proto3" json:"ailing_processes,omitempty"`
 	// The number of scopes that a node's own member leads while an application campaigns for them.
 	LedByNodeCount uint32 `protobuf:"varint,21,opt,name=led_by_node_count,json=ledByNodeCount,proto3" json:"led_by_node_count,omitempty"`
@@ -112,7 +112,7 @@ type ReadStatusResponse struct {
 	// The number of assignments that are not met, not counting those whose handover is under way, those of idle
 	// scopes, and those of jobs whose assigned process is not running.
 	UnmetAssignmentCount uint32 `protobuf:"varint,23,opt,name=unmet_assignment_count,json=unmetAssignmentCount,proto3" json:"unmet_assignment_count,omitempty"`
-	// The first 20 of those assignments, sorted by scope.
+	// Up to 20 of those assignments, sorted by scope. Those to absent or unresponsive processes are chosen first.
 	UnmetAssignments []*Assignment `protobuf:"bytes,24,rep,name=unmet_assignments,json=unmetAssignments,proto3" json:"unmet_assignments,omitempty"`
 	// For up to 20 sets of shards, one of the assignments that keep the set unbalanced although their coordinator has stopped.
 	OrphanedAssignments []*Assignment `protobuf:"bytes,35,rep,name=orphaned_assignments,json=orphanedAssignments,proto3" json:"orphaned_assignments,omitempty"`
@@ -132,7 +132,7 @@ type ReadStatusResponse struct {
 	ReachedLimits []*ReachedLimit `protobuf:"bytes,29,rep,name=reached_limits,json=reachedLimits,proto3" json:"reached_limits,omitempty"`
 	// Where this node does not enforce what its files say.
 	TrustProblems []*TrustProblem `protobuf:"bytes,30,rep,name=trust_problems,json=trustProblems,proto3" json:"trust_problems,omitempty"`
-	// Up to 100 sets of shards, with the most vacant, queued and stalled shards first. Empty before 0.8.
+	// Up to 100 sets of shards, with the most vacant, queued, stalled or failing shards first. Empty before 0.8.
 	Sets []*SetStatus `protobuf:"bytes,51,rep,name=sets,proto3" json:"sets,omitempty"`
 	// The number of sets.
 	SetCount uint32 `protobuf:"varint,52,opt,name=set_count,json=setCount,proto3" json:"set_count,omitempty"`

@@ -395,7 +395,7 @@ type Scope struct {
 	Vacancy *Vacancy `protobuf:"bytes,9,opt,name=vacancy,proto3" json:"vacancy,omitempty"`
 	// True if having no leader is normal: a candidacy declared the scope, its last leader released it in order, and no
 	// session campaigns for it. An idle scope is removed after an hour at the latest, unless it is assigned. A
-	// cordoned scope without a leader counts as idle, and is not removed.
+	// cordoned scope without a leader counts as idle, and is not removed. So does an unwanted lock, an hour after its holder died.
 	// A service that has failed does not leave its scope idle; see ResignRequest.failed.
 	Idle bool `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The zones in which the scope should be led. Absent if it has no preference.
