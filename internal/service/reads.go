@@ -76,7 +76,8 @@ func (s *Server) prepareList(ctx context.Context, scope string, linearizable boo
 	return bulk.Acquire(ctx, bulk.Lists)
 }
 
-// ListLeaders returns the token of each scope that has a leader.
+// ListLeaders returns the token of each scope that has a leader. Like [Server.ListScopes], it leaves out a leader whose
+// session has ended, even if the event of its expiry is still queued.
 func (s *Server) ListLeaders(ctx context.Context, r *controlpb.ListLeadersRequest) (*controlpb.ListLeadersResponse, error) {
 	err := s.prepareList(ctx, r.GetScope(), r.GetLinearizable())
 	if err != nil {
@@ -91,7 +92,7 @@ func (s *Server) ListLeaders(ctx context.Context, r *controlpb.ListLeadersReques
 			answer.LastFence = g.LastFence() // from the last part, so that no token in the response is higher
 		})
 		for _, status := range scopes {
-			if status.Led {
+			if status.Led && !status.Orphaned {
 				token := wire.TokenOf(status.Leader)
 				tokens = append(tokens, token.Proto())
 			}

@@ -33,6 +33,7 @@ func detailsOf(g *registry.Registry, scopes []registry.ScopeStatus, byNodes *nod
 		d.formerOwner = g.FormerOwner(scope.Spec.Id)
 		if scope.Assigned != nil {
 			d.assignment, _ = g.Assignment(scope.Spec.Id, now)
+			d.assignment.Led = scope.Led // not a leader whose expiry is queued
 		}
 		if scope.Led {
 			successor, _ := g.Session(scope.Successor)

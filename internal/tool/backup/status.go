@@ -32,7 +32,7 @@ func showPicture(out io.Writer, place string, g *registry.Registry) error {
 	scopes := terminal.NewTable("SCOPE", "LEADER", "TERM", "FENCE", "SINCE")
 	for _, s := range g.Scopes() {
 		row := terminal.Text(s.Spec.Id, "nobody", "-", "-", clock(s.VacantSinceWall))
-		if s.Led {
+		if s.Led && !s.Orphaned {
 			row = terminal.Text(s.Spec.Id, s.Leader.LeaderID, fmt.Sprint(s.Leader.Term), fmt.Sprint(s.Leader.Fence), clock(s.Leader.IssuedAtWall))
 		}
 		scopes.Add(row...)
