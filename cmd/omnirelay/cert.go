@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +55,9 @@ func newCertCommand() *cobra.Command {
 	rotate := newLeaf("rotate CERT.pem", "Renew a certificate with a new key",
 		`Replaces CERT.pem and CERT-key.pem in --dir. The new certificate has the same identity and hosts. Unless you
 pass --valid, it has the same lifetime as the old one, but ends no later than the CA. Nodes and SDK clients
-reload the files automatically. The old certificate cannot be revoked and stays valid until it expires.`,
+reload the files automatically. The old certificate cannot be revoked and stays valid until it expires.
+
+If ca.pem lists several CAs, the first one signs, and the old certificate may be from any of them.`,
 		"  omnirelay cert key rotate node-1.pem --dir tls", c.rotate)
 	show := newLeaf("show FILE...", "Show the identity and expiry of certificates",
 		`Shows the certificates in PEM files. Use the match line in mesh.leadership.access.grants: it is the
@@ -104,11 +105,15 @@ func (c *certCommand) issue(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("--host applies only to nodes, not to a %s", kind)
 	}
 	for _, host := range c.hosts {
-		if net.ParseIP(host) == nil && strings.ContainsAny(host, ":/ ") {
-			return fmt.Errorf("--host %q: must be a host name or an IP address, without a port", host)
+		if !isHost(host) {
+			return fmt.Errorf("--host %q: must be a host name or an IP address, without a port; repeat --host for each", host)
 		}
 	}
-	if err := c.make(cmd, cmp.Or(c.out, base), transport.Request{Identity: id, Hosts: c.hosts}); err != nil {
+	a, err := c.authority()
+	if err != nil {
+		return err
+	}
+	if err := c.make(cmd, a, cmp.Or(c.out, base), transport.Request{Identity: id, Hosts: c.hosts}, transport.CertificateValidity); err != nil {
 		return err
 	}
 	if kind == transport.KindNode && len(c.hosts) == 0 {
@@ -117,26 +122,28 @@ func (c *certCommand) issue(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// make issues a certificate by the authority in the folder.
-func (c *certCommand) make(cmd *cobra.Command, base string, r transport.Request) error {
-	a, err := c.authority()
-	if err != nil {
-		return err
-	}
-	if r.Until.IsZero() {
-		if r.Until, err = validUntil(cmd, a.Certificate().NotAfter); err != nil {
+// make issues and saves a certificate. Without --valid, it has the usual lifetime, or as much of it as the CA has left.
+func (c *certCommand) make(cmd *cobra.Command, a *transport.Authority, base string, r transport.Request, usual time.Duration) (err error) {
+	end := a.Certificate().NotAfter
+	if r.Until = time.Now().Add(usual); cmd.Flags().Changed("valid") {
+		if r.Until, err = validUntil(cmd, end); err != nil {
 			return err
 		}
 	}
-	pair, err := a.Issue(r)
-	if err != nil {
+	wanted := r.Until
+	if wanted.After(end) {
+		r.Until = end
+	}
+	pair, err := issueVerified(a, r)
+	if err := cmp.Or(err, checkFileName(base)); err != nil {
 		return err
 	}
-	if base == "ca" || base == "ca-key" || filepath.Base(base) != base {
-		return fmt.Errorf("--out %q: must be a plain file name, and must not overwrite the CA's %s or %s", base, caCertFile, caKeyFile)
-	}
 	r.Identity.Cluster = a.Cluster()
-	return c.save(cmd, base, pair, r.Identity.URI(), r.Until)
+	if err = c.save(cmd, base, pair, r.Identity.URI(), r.Until); err == nil && wanted.After(end) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "the certificate expires with the CA at %s instead of %s, and renewing it will not help; %s\n",
+			stamp(end), stamp(wanted), replaceCA)
+	}
+	return err
 }
 
 func (c *certCommand) authority() (*transport.Authority, error) {
@@ -144,7 +151,10 @@ func (c *certCommand) authority() (*transport.Authority, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("no CA in --dir %s: %w; %s creates one", c.dir, err, hint("cert", "ca", "CLUSTER", "--dir", c.dir))
 	}
-	return a, err
+	if err != nil {
+		return nil, err
+	}
+	return a, checkCA(a.Certificate())
 }
 
 // save writes a certificate and its key, and neither where one would be replaced.
@@ -172,7 +182,7 @@ func validUntil(cmd *cobra.Command, end time.Time) (time.Time, error) {
 	valid, err := duration.Parse(text)
 	until := time.Now().Add(valid)
 	switch {
-	case err != nil || valid < time.Minute:
+	case err != nil || valid < minLifetime:
 		return until, fmt.Errorf("--valid %s: must be at least 1m, written as days (30d) or a duration (12h)", text)
 	case !end.IsZero() && until.After(end):
 		return until, fmt.Errorf("--valid %s: the CA expires at %s; choose a shorter lifetime", text, stamp(end))
@@ -198,23 +208,29 @@ func (c *certCommand) rotate(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	old := certs[0]
-	if err := old.CheckSignatureFrom(a.Certificate()); err != nil {
+	if !c.trusts(old) {
 		return fmt.Errorf("%s was not issued by the CA in --dir %s", name, c.dir)
 	}
 	r := transport.Request{Hosts: hostsOf(old)}
-	if !cmd.Flags().Changed("valid") {
-		const backdated = 5 * time.Minute // as by Issue; otherwise each renewal would add that much
-		valid := old.NotAfter.Sub(old.NotBefore)
-		if valid > backdated {
-			valid -= backdated
-		}
-		r.Until = time.Now().Add(min(valid, time.Until(a.Certificate().NotAfter)))
-	}
 	if r.Identity, err = transport.IdentityOf(old); err != nil {
 		return err
 	}
+	if r.Identity.Cluster != a.Cluster() {
+		return fmt.Errorf("%s is for the cluster %s, but the CA in --dir %s is for %s; create the CA with the cluster's id", name, r.Identity.Cluster, c.dir, a.Cluster())
+	}
+	const backdated = 5 * time.Minute // as by Issue; otherwise each renewal would add that much
+	valid := old.NotAfter.Sub(old.NotBefore)
+	if valid > backdated {
+		valid -= backdated
+	}
 	c.force = true
-	return c.make(cmd, base, r)
+	return c.make(cmd, a, base, r, max(valid, minLifetime))
+}
+
+// trusts reports whether a CA in the directory's ca.pem issued a certificate. The file has two while the CA is being replaced.
+func (c *certCommand) trusts(cert *x509.Certificate) bool {
+	all, _ := inputfile.Certificates(filepath.Join(c.dir, caCertFile)) // authority has reported a bad file
+	return slices.ContainsFunc(all, func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) == nil })
 }
 
 func hostsOf(cert *x509.Certificate) []string {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -140,4 +141,24 @@ func TestACertificateOfAnIntermediateIsTrusted(t *testing.T) {
 	if why := a.distrust("connection refused"); why != "" {
 		t.Error(why)
 	}
+}
+
+func TestACAThatIsNotValidIssuesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cert(t, "ca", "mesh-demo", "--valid", "1h", "--dir", dir)
+		cert(t, "issue", "member", "a", "--valid", "30m", "--dir", dir)
+		for _, step := range []struct {
+			after time.Duration
+			want  string
+		}{{time.Hour - time.Second, "in less than a minute"}, {time.Hour, "the CA expired"}} {
+			time.Sleep(step.after)
+			for _, command := range []string{"cert key rotate member-a.pem", "cert issue member b"} {
+				var out, problems strings.Builder
+				if code := run(append(strings.Fields(command), "--dir", dir), &out, &problems); code == exitDone || !strings.Contains(problems.String(), step.want) {
+					t.Errorf("%s: exit code %d: %s%s", command, code, &out, &problems)
+				}
+			}
+		}
+	})
 }

@@ -118,7 +118,7 @@ var initHostName = sync.OnceValue(func() *regexp.Regexp { // too large to compil
 })
 
 func checkInitHost(host string) error {
-	if net.ParseIP(host) == nil && !initHostName().MatchString(host) {
+	if !isHost(host) || net.ParseIP(host) == nil && !initHostName().MatchString(host) {
 		return fmt.Errorf("invalid host %q; use a host name or an IP address, without a port", host)
 	}
 	return nil
@@ -166,7 +166,7 @@ func (c *initCommand) certificates(ca *transport.Authority, nodes []initNode, ca
 	files := map[string][]byte{"tls/" + caCertFile: ca.CertPEM(), "tls/" + caKeyFile: ca.KeyPEM()}
 	for _, r := range requests {
 		r.Until = until
-		pair, err := ca.Issue(r)
+		pair, err := issueVerified(ca, r)
 		if err != nil {
 			return nil, err
 		}
