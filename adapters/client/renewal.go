@@ -23,9 +23,12 @@ import (
 // warnOfExpiryEvery is how often a certificate that should have been renewed is logged.
 const warnOfExpiryEvery = 24 * time.Hour
 
+// checkRenewalEvery is how often a client that only reads streams looks for a renewed certificate, once it needs one.
+const checkRenewalEvery = 5 * time.Second
+
 var errRenewed = status.Error(codes.Unavailable, "the client's certificate was renewed; reconnect")
 
-// renewal decides when a client's connections are replaced. It has no timer, because a member sends all the time.
+// renewal decides when a client's connections are replaced. Each message that a member sends makes it check.
 type renewal struct {
 	validity func() (from, until time.Time) // of the certificate in the files
 	logger   *slog.Logger
@@ -77,6 +80,13 @@ func (r *renewal) generation(refused bool) *generation {
 	return r.current
 }
 
+// follow keeps checking for a renewal until ctx ends. A router or watcher may send nothing for weeks.
+func (r *renewal) follow(ctx context.Context, g *generation) {
+	for backoff.Sleep(ctx, max(time.Until(g.checkFrom), checkRenewalEvery)) {
+		r.generation(false)
+	}
+}
+
 // dialer wraps dial so that its connections belong to a generation.
 func (r *renewal) dialer(dial Dialer) Dialer {
 	return func(endpoint string) (Conn, error) {
@@ -120,6 +130,7 @@ func (c *datedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method
 	if !s.twoWay { // its reader resumes at its cursor
 		forget := context.AfterFunc(c.generation.ctx, func() { s.end(errRenewed) })
 		context.AfterFunc(s.ctx, func() { forget() })
+		go c.renewal.follow(s.ctx, c.generation)
 	}
 	if s.ClientStream, err = c.Conn.NewStream(s.ctx, desc, method, options...); err != nil {
 		return nil, s.fail(err)

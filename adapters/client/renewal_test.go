@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,9 +37,10 @@ func (s idleStream) RecvMsg(any) error { <-s.ctx.Done(); return s.ctx.Err() }
 func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
-		from, until := time.Now(), time.Now().Add(90*day)
+		var files certificateFiles
+		files.issue(90 * day)
 		var dialled []*expiredConn
-		pool := newConnections(newRenewal(func() (_, _ time.Time) { return from, until }, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) {
+		pool := newConnections(newRenewal(files.validity, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) {
 			dialled = append(dialled, &expiredConn{})
 			return dialled[len(dialled)-1], nil
 		}))
@@ -57,7 +59,7 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 		}
 
 		time.Sleep(60 * day)
-		from, until = time.Now(), time.Now().Add(90*day)
+		files.issue(90 * day)
 		use(1) // the old certificate is proven, and has a month left
 		time.Sleep(23 * day)
 		conn := use(2)
@@ -65,10 +67,39 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 			t.Errorf("the old stream ended with %v, and its connection is closed: %v", err, dialled[0].closed)
 		}
 
-		until = until.Add(-day)
+		files.issue(66 * day) // it ends a day earlier
 		if err := conn.Invoke(t.Context(), "", nil, nil); status.Code(err) != codes.Unavailable {
 			t.Errorf("the refusal of a replaced certificate is final: %v", err)
 		}
 		use(3)
 	})
+}
+
+type certificateFiles struct{ dates atomic.Pointer[[2]time.Time] }
+
+func (f *certificateFiles) issue(valid time.Duration) {
+	f.dates.Store(&[2]time.Time{time.Now(), time.Now().Add(valid)})
+}
+
+func (f *certificateFiles) validity() (from, until time.Time) {
+	dates := f.dates.Load()
+	return dates[0], dates[1]
+}
+
+// Nodes warn of a certificate of one hour after 45 minutes.
+func TestAClientThatOnlyWatchesLeavesItsOldConnection(t *testing.T) {
+	for renewed, limit := range map[time.Duration]time.Duration{time.Minute: 45 * time.Minute, 50 * time.Minute: 51 * time.Minute} {
+		virtual.Test(t, func(t *testing.T) {
+			var files certificateFiles
+			files.issue(time.Hour)
+			time.AfterFunc(renewed, func() { files.issue(time.Hour) })
+			conn, _ := newRenewal(files.validity, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) { return &expiredConn{}, nil })("node:1")
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			events, _ := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "")
+			if err := events.RecvMsg(nil); status.Code(err) != codes.Unavailable {
+				t.Errorf("with a renewal after %v, the stream ended with %v", renewed, err)
+			}
+		})
+	}
 }

@@ -1,7 +1,7 @@
-import { Agent, request } from 'node:https'
+import { request, type Agent } from 'node:https'
 import type { Answer } from './answer.js'
+import { DatedAgent } from './certificate.js'
 import { ask, child } from './child.js'
-import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
 import { retire, type Sockets } from './sockets.js'
 import type { Store } from './store.js'
@@ -23,13 +23,18 @@ export interface Call {
 /** The HTTPS connections to one node, or in direct mode the way to the child process. */
 export class Connection {
   readonly #left = new AbortController()
-  #agents: Record<'shared' | 'apart', Agent> | undefined
+  #agents: Record<'shared' | 'apart', DatedAgent> | undefined
 
   constructor(readonly settings: Settings, readonly url: URL, private readonly sockets?: Sockets) {}
 
   /** Aborted once new calls go to another node. */
   get left(): AbortSignal {
     return this.#left.signal
+  }
+
+  /** Whether its own sockets have a certificate that was renewed since. The next call replaces them. */
+  get outdated(): boolean {
+    return this.#agents?.shared.outdated ?? false
   }
 
   /** Resolves when the response begins. Aborting the signal also ends the response's body. */
@@ -69,8 +74,11 @@ export class Connection {
   }
 
   #agent(apart = false): Agent {
-    const create = (): Agent =>
-      new Agent({ keepAlive: true, noDelay: true, lookup: lookupFor(this.settings.ttl), secureContext: this.settings.tls() })
+    const create = (): DatedAgent => new DatedAgent(this.settings)
+    if (this.outdated) {
+      Object.values<Agent>(this.#agents ?? {}).forEach(retire)
+      this.#agents = undefined
+    }
     return this.sockets?.agent(this.url, create) ?? (this.#agents ??= { shared: create(), apart: create() })[apart ? 'apart' : 'shared']
   }
 }

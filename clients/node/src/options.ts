@@ -12,7 +12,7 @@ export interface ClientOptions {
   endpoints?: readonly string[] | undefined
   /** The path of the CA certificates in PEM format. The default is the cluster file's, or else those of Node.js. */
   ca?: string | undefined
-  /** The path of the member's certificate. It is read again after every failure, so a renewed one takes effect. */
+  /** The path of the member's certificate. A renewed one takes effect after a failure, or before the old one expires. */
   cert?: string | undefined
   /** The path of the certificate's private key. */
   key?: string | undefined

@@ -18,6 +18,8 @@ const maxEndpoints = 64
 interface Credentials {
   context: SecureContext
   member: string | undefined
+  /** The dates of the certificate, in Unix milliseconds. */
+  validity: { start: number, end: number } | undefined
 }
 
 const bearerIds = new WeakMap<object, string>()
@@ -82,13 +84,13 @@ export class Settings {
   }
 
   /** Reads the current certificates (renewal). */
-  tls(): SecureContext | undefined {
+  credentials(): Credentials | undefined {
     try {
       this.#credentials = this.#readCredentials()
     } catch {
       // The last good ones stay in use while the files are being replaced.
     }
-    return this.#credentials?.context
+    return this.#credentials
   }
 
   #readCredentials(): Credentials {
@@ -101,7 +103,9 @@ export class Settings {
       const ca = read('ca'), cert = read('cert'), key = read('key'), files = [ca, cert, key].map(String).join('\0')
       if (latest?.files === files) return latest.credentials
       if (ca) new X509Certificate(ca) // createSecureContext accepts any text, and then trusts nobody
-      latest = { files, credentials: { context: createSecureContext({ ca, cert, key }), member: cert && memberOfCertificate(cert) } }
+      const context = createSecureContext({ ca, cert, key }), parsed = cert && new X509Certificate(cert)
+      const validity = parsed && { start: Date.parse(parsed.validFrom), end: Date.parse(parsed.validTo) }
+      latest = { files, credentials: { context, member: parsed && memberOfCertificate(parsed), validity } }
       return latest.credentials
     } catch (cause) {
       throw new Error(`ca, cert and key must be the paths of PEM files: ${messageOf(cause)}`, { cause })
@@ -142,8 +146,8 @@ function processName(given?: string): string {
   throw new TypeError(`invalid process name "${name.slice(0, 80)}"; use up to 128 letters, digits, dots, underscores or hyphens`)
 }
 
-function memberOfCertificate(pem: Buffer): string | undefined {
-  return /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(new X509Certificate(pem).subjectAltName ?? '')?.[1]
+function memberOfCertificate(certificate: X509Certificate): string | undefined {
+  return /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(certificate.subjectAltName ?? '')?.[1]
 }
 
 function memberOfToken(token = ''): string | undefined {

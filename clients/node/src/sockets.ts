@@ -1,5 +1,6 @@
 import type { Agent } from 'node:https'
 import type { Socket } from 'node:net'
+import type { DatedAgent } from './certificate.js'
 import { Contact } from './overtime.js'
 import { Throttle } from './throttle.js'
 import { now } from './time.js'
@@ -10,10 +11,11 @@ export class Sockets {
   preferred: number | undefined
   readonly throttle = new Throttle()
   readonly contact = new Contact()
-  readonly #agents = new Map<string, Agent>()
+  readonly #agents = new Map<string, DatedAgent>()
   readonly #idleSince = new WeakMap<Socket, number>()
 
-  agent(url: URL, create: () => Agent): Agent {
+  agent(url: URL, create: () => DatedAgent): Agent {
+    if (this.#agents.get(url.origin)?.outdated) this.clear()
     const agent = this.#agents.get(url.origin) ?? create().on('free', (socket: Socket) => this.#idleSince.set(socket, now()))
     this.#agents.set(url.origin, agent)
     return agent

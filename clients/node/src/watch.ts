@@ -114,6 +114,7 @@ async function* messages(
       rest = lines.pop() ?? ''
       if (rest.length > maxLine) throw new Error('an event is larger than 1 MiB')
       for (const line of lines) if (line.startsWith('data:') && !signal?.aborted) yield JSON.parse(line.slice(5)) as Message
+      if (connection.outdated) return
       cancel = after(silence, abort)
     }
   } catch (error) {

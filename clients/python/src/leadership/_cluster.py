@@ -16,6 +16,7 @@ import urllib.parse
 from collections.abc import Hashable
 
 from . import _clock, _tls
+from ._certificate import DatedConnection, Validity, validity_of
 from ._options import ClusterOptions, Json, Path
 from ._overtime import Contact
 from ._resolver import look_up
@@ -49,6 +50,7 @@ class Cluster:
         self.addresses = [_address(url) for url in urls]
         self.current = random.randrange(len(self.addresses))  # the node that all connections follow
         self._tls: ssl.SSLContext | None = None
+        self._validity: Validity | None = None  # of the certificate in _tls
         bearer = self._bearer.path if isinstance(self._bearer, _TokenFile) else self._bearer
         self.calls_back = callable(bearer)  # headers calls the program's code, which may block
         bearer_key = bearer if isinstance(bearer, str | types.MethodType) else id(bearer)
@@ -57,7 +59,7 @@ class Cluster:
     def prepare(self) -> ssl.SSLContext:
         """Read the certificates unless that has been done, and raise an error if they are unusable."""
         if not self._tls:
-            self._tls = self._load_certificates()
+            self._validity, self._tls = validity_of(self._cert), self._load_certificates()
             for host, _ in self.addresses:  # a failover has no time for a slow name server
                 look_up(host)
         return self._tls
@@ -65,7 +67,7 @@ class Cluster:
     def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
         """Return a connection to a node, and the socket that the caller must close."""
         (host, port), tls = self.addresses[index], self.tls()
-        connection = http.client.HTTPSConnection(host, port, context=tls)
+        connection = DatedConnection(host, port, tls, self._cert, self._validity)
         began = _clock.now()
         plain, connection.sock = _tls.connect(host, port, timeout, tls, lambda: self.contact.connected(began))
         self.contact.connected(began)
@@ -77,7 +79,7 @@ class Cluster:
     def tls(self) -> ssl.SSLContext:
         """Read the certificates. Each connection does this, so that renewed ones take effect (rule 14)."""
         with contextlib.suppress(OSError):  # the last good ones stay in use while the files are being replaced
-            self._tls = self._load_certificates()
+            self._validity, self._tls = validity_of(self._cert), self._load_certificates()
         return self.prepare()
 
     def _load_certificates(self) -> ssl.SSLContext:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from . import _clock, _native
 from ._backoff import Backoff, retry_after
+from ._certificate import DatedConnection
 from ._errors import Refused
 from ._options import Json
 from ._store import Route, Store
@@ -168,12 +169,18 @@ class Failover:
         """Return an open connection to the right node, if there is one."""
         if self._follows and self._followed != self._cluster.current:
             self.index = self._followed = self._cluster.current
-        elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
+        elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE and not self.is_outdated():
             return self._connection
         self.close()
         if self._shared and not self._is_suspect and (idle := self._shared.borrow(self.index)):
             self._socket, self._connection = idle.socket, idle.connection
+        if self.is_outdated():
+            self.close()
         return self._connection
+
+    def is_outdated(self) -> bool:
+        """Report whether the connection has a certificate that was renewed since."""
+        return isinstance(connection := self._connection, DatedConnection) and connection.is_outdated()
 
     def _connect(self, timeout: float) -> http.client.HTTPConnection:
         self._socket, self._connection = self._cluster.connect(self.index, timeout)

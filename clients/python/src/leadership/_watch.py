@@ -140,6 +140,8 @@ class Stream:
                     fields[name] = value.strip()
                 elif not line.strip() and "data" in fields:
                     self._receive(json.loads(fields.pop("data")), fields.pop("id", self._cursor))
+                if not self._in_snapshot and self._nodes.is_outdated():
+                    return
             raise Unavailable("the event stream has ended")
 
     def _receive(self, event: Json, cursor: str) -> None:

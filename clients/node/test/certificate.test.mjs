@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { it } from 'node:test'
+import { lead, watch } from '@omnirelay/leadership'
+import { api, cluster } from './cluster.mjs'
+import { start, until } from './support.mjs'
+
+export default function () {
+  it('leaves its connections when a certificate that is due has been renewed', async t => {
+    const cwd = dirname(cluster.ca), stop = new AbortController()
+    const issue = async valid => {
+      const child = start('omnirelay', `cert issue member member-1 --out due --force --valid ${valid}`.split(' '), { cwd })
+      assert.equal(await child.exited, 0, child.said)
+    }
+    const warning = async () => (await api('status')).expiringCertificates?.[0]
+    await issue('95s') // it is due at once
+    t.after(() => stop.abort())
+    const options = { cert: join(cwd, 'due.pem'), key: join(cwd, 'due-key.pem'), signal: stop.signal }
+    const events = watch('renewed/never', options)
+    await events.next()
+    void events.next()
+    await lead('renewed/lock', async lease => {
+      const { expiresAt } = await warning()
+      await issue('60d')
+      await until('the end of the warning', async () => !await warning())
+      assert.ok(Date.now() < Date.parse(expiresAt) && !lease.signal.aborted)
+    }, { ...options, ttl: 20_000 })
+  })
+}
