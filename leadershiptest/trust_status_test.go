@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/virtual"
@@ -71,5 +72,20 @@ func TestTheStatusReportsWhatANodeDoesNotEnforce(t *testing.T) {
 			_ = n.Node.Reload(&n.Config)
 		}
 		c.wantTrouble("")
+	})
+}
+
+func TestTheStatusWarnsOfAClientsCertificate(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := Start(t, Options{}).inner
+		due := testcluster.Certificate(c.Authority.Issue(transport.Request{
+			Identity: transport.Identity{Kind: transport.KindClient, Role: transport.RoleRead, Name: "router"}, Until: time.Now().Add(time.Minute),
+		}))
+		reader := controlpb.NewLeadershipMeshServiceClient(c.Connect("router", due, client.Options{Clock: &testcluster.Clock{}}))
+		status := must(reader.ReadStatus(t.Context(), &controlpb.ReadStatusRequest{}))
+		got := health.Advisor{}.Judge([]health.View{{Name: status.Node, Status: status}}, time.Now()).Troubles
+		if !strings.Contains(fmt.Sprint(got), "the certificate of the client read/router at ") {
+			t.Errorf("got the troubles %q", got)
+		}
 	})
 }

@@ -113,6 +113,10 @@ type Options struct {
 	// OnMemberCall is called when a member's call is admitted. ctx ends with the call, and conn is nil without TLS. It
 	// must not block, and may be nil.
 	OnMemberCall func(ctx context.Context, member string, conn *tls.ConnectionState)
+	// OnCall is like OnMemberCall, but is called for all callers, with the evidence that they have shown.
+	OnCall func(ctx context.Context, caller access.Caller, shown access.Evidence)
+	// ExpiringCertificates returns the certificates in use that should have been renewed, in any order. It may be nil.
+	ExpiringCertificates func() []trust.Certificate
 	// Audit is the stored audit trail. If it is nil, only the records in the registry's history are served.
 	Audit auditquery.Source
 	// Settings returns the node's active settings for administrators, as a value that encodes to JSON and holds no
@@ -195,6 +199,7 @@ func New(o Options) *Server {
 		Store: o.Store, Epsilon: o.Epsilon, IgnoreExits: o.IgnoreExits, Logger: o.Logger, Metrics: o.Metrics,
 		SessionsPerMember: o.SessionsPerMember, ScopesPerMember: o.ScopesPerMember, MaxStreams: o.MaxStreams,
 		Window: o.Window, WriteTimeout: o.WriteTimeout, Heartbeat: o.Heartbeat, TrustProblems: o.TrustProblems,
+		OnCall: o.OnCall, ExpiringCertificates: o.ExpiringCertificates,
 		Operations: o.operations, RequestWithin: o.requestWithin, MaxWeighed: o.maxWeighed,
 	})}
 	s.front = service.FrontOf(s.operations)

@@ -9,13 +9,14 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/internal/node/nodecert"
+	"github.com/omnirelay/leadership/internal/trust"
 )
 
 const (
 	// checkCertificatesEvery is how often the files are checked even though no handshake asks for them.
 	checkCertificatesEvery = 10 * time.Minute
-	// memberWarningPause is the shortest time between two lines about members' certificates.
-	memberWarningPause = 2 * time.Second
+	// callerWarningPause is the shortest time between two lines about callers' certificates.
+	callerWarningPause = 2 * time.Second
 )
 
 func (n *Node) certificateEnds() time.Time {
@@ -42,8 +43,22 @@ func (n *Node) caExpiry() nodecert.Expiry {
 
 func (n *Node) certificateStats() telemetry.CertificateStats {
 	s := telemetry.CertificateStats{CAExpires: n.caExpiry().At, ReloadFailing: n.certificates.ReloadError() != nil}
-	s.MemberExpires, s.MembersExpiring = n.members.Summary()
+	callers := n.callers.Summary()
+	s.MemberExpires, s.MembersExpiring = callers.FirstOfMember, callers.MembersDue
+	s.CallerExpires, s.CallersExpiring = callers.First, uint64(len(callers.Due))
 	return s
+}
+
+func (n *Node) expiringCertificates() []trust.Certificate {
+	due := n.callers.Summary().Due
+	pair, _ := n.certificates.Active()
+	if e := nodecert.LeafExpiry(pair.Leaf); e.Due() {
+		due = append(due, trust.Certificate{Holder: trust.Node, Name: n.config.NodeID, Expires: e.At})
+	}
+	if e := n.caExpiry(); e.Due() {
+		due = append(due, trust.Certificate{Holder: trust.CA, Name: e.CA, Expires: e.At})
+	}
+	return due
 }
 
 // reminder limits a warning about one expiry to once a day, and once more when the certificate has expired.
@@ -61,7 +76,7 @@ func (r *reminder) due(e nodecert.Expiry) bool {
 	return true
 }
 
-// watchCertificates warns of the node's, its CA's and its members' certificates before they expire, and of the
+// watchCertificates warns of the node's, its CA's and its callers' certificates before they expire, and of the
 // shortcomings of each certificate that the node loads.
 func (n *Node) watchCertificates(ctx context.Context) error {
 	renew := "in the directory of ca-key.pem, run `omnirelay cert key rotate " + filepath.Base(n.config.TLS.Cert) + "`, then copy the new certificate and key to this node; no restart is needed"
@@ -89,7 +104,7 @@ func (n *Node) watchCertificates(ctx context.Context) error {
 		default:
 			n.logger.Warn("the certificate of the CA expires soon", "ca", e.CA, "expires", e.At, "todo", nodecert.ReplaceCA)
 		}
-		n.members.Warn(n.logger)
+		n.callers.Warn(n.logger)
 		pause := checkCertificatesEvery
 		if left := time.Until(pair.Leaf.NotAfter); left > 0 {
 			pause = min(pause, left)
@@ -100,16 +115,16 @@ func (n *Node) watchCertificates(ctx context.Context) error {
 	}
 }
 
-// awaitCertificateCheck waits for the pause, or for a member whose certificate is due. It returns false if ctx ends.
+// awaitCertificateCheck waits for the pause, or for a caller whose certificate is due. It returns false if ctx ends.
 func (n *Node) awaitCertificateCheck(ctx context.Context, pause time.Duration) bool {
-	regular, earliest := time.After(pause), time.After(memberWarningPause)
+	regular, earliest := time.After(pause), time.After(callerWarningPause)
 	var expiring <-chan struct{}
 	for {
 		select {
 		case <-ctx.Done():
 			return false
 		case <-earliest:
-			expiring = n.members.Expiring
+			expiring = n.callers.Expiring
 		case <-expiring:
 			return true
 		case <-regular:

@@ -57,7 +57,7 @@ func TestACertificateThatEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log lines
-		n := &Node{config: &config.Config{TLS: config.TLS{Cert: cert}}, members: nodecert.NewMembers(), logger: slog.New(slog.NewTextHandler(&log, nil))}
+		n := &Node{config: &config.Config{TLS: config.TLS{Cert: cert}}, callers: nodecert.NewCallers(), logger: slog.New(slog.NewTextHandler(&log, nil))}
 		if n.certificates, err = transport.LoadCertificates(transport.Files{CA: filepath.Join(dir, "ca.pem"), Cert: cert, Key: key}, nil); err != nil {
 			t.Fatal(err)
 		}

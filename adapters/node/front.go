@@ -39,7 +39,8 @@ func (n *Node) openFront() error {
 		Gate: f.gate, Open: c.Control.Open, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
 		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, CertificateEnds: n.certificateEnds, Metrics: n.metrics, Logger: n.logger,
 		SessionsPerMember: c.Limits.SessionsPerMember, ScopesPerMember: c.Limits.ScopesPerMember, MaxStreams: math.MaxInt32, MaxBody: int64(c.Limits.RequestBytes),
-		IgnoreExits: !c.WitnessedExits, Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat, OnMemberCall: n.members.Observe,
+		IgnoreExits: !c.WitnessedExits, Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
+		OnCall: n.callers.Observe, ExpiringCertificates: n.expiringCertificates,
 	}
 	for _, p := range c.Peers {
 		o.Reserved = append(o.Reserved, p.ID)

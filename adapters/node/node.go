@@ -33,7 +33,7 @@ type Node struct {
 	certificates *transport.Certificates
 	ca           caCache
 	trust        trustState
-	members      *nodecert.Members
+	callers      *nodecert.Callers
 	log          nodeenv.Log
 	store        *lateStore // nil with the raft log
 	metrics      *telemetry.Metrics
@@ -63,7 +63,7 @@ type Node struct {
 func newNode(c *config.Config, env nodeenv.Options) *Node {
 	n := &Node{
 		config: c, env: env, logger: queuedLogger(env.Logger).With("node", c.NodeID), files: processFileLimit(),
-		sessions: make(chan core.SessionID, 1), done: make(chan struct{}), members: nodecert.NewMembers(),
+		sessions: make(chan core.SessionID, 1), done: make(chan struct{}), callers: nodecert.NewCallers(),
 	}
 	n.active.Store(c)
 	n.exit = n.newExitWatch()

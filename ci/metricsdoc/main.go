@@ -146,7 +146,7 @@ func reference() (string, error) {
 	m.WatchTrust(func() []trust.Problem { return nil })
 	m.WatchGossip(func() gossip.Stats { return gossip.Stats{} })
 	m.WatchCertificates(func() telemetry.CertificateStats {
-		return telemetry.CertificateStats{CAExpires: time.Now(), MemberExpires: time.Now()}
+		return telemetry.CertificateStats{CAExpires: time.Now(), CallerExpires: time.Now(), MemberExpires: time.Now()}
 	})
 	m.WatchDisk(func() time.Duration { return 0 })
 	m.WatchAudit(func() telemetry.AuditStats { return telemetry.AuditStats{Oldest: time.Now()} })

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -122,10 +121,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 			n.State = v.judgeSilence(view, views)
 		}
 		if c := view.Certificate; c != nil {
-			if n.Expires = c.NotAfter; now.After(transport.RenewBy(c.NotBefore, c.NotAfter)) {
-				name := cmp.Or(view.Name, "NODE")
-				v.addf(a.renew(name+".pem")+"; copy it and its key to the node", "the certificate of %s expires %s", name, a.when(c.NotAfter, now))
-			}
+			n.Expires = c.NotAfter
 		}
 		v.Nodes = append(v.Nodes, n)
 	}
@@ -134,6 +130,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.judgeLimits(views)
 		a.judgeRegistry(v, best)
 	}
+	a.judgeCertificates(v, views)
 	switch {
 	case !v.Known || slices.ContainsFunc(views, func(v View) bool { return v.Unwritable != "" }):
 		v.State = Unavailable

@@ -26,6 +26,9 @@ func (s *Server) admit(ctx context.Context, shown access.Evidence, open bool) (c
 		return nil, err
 	}
 	caller := access.CallerFrom(ctx)
+	if s.o.OnCall != nil {
+		s.o.OnCall(ctx, caller, shown)
+	}
 	if caller.Member != "" && s.o.OnMemberCall != nil {
 		s.o.OnMemberCall(ctx, caller.Member, shown.TLS)
 	}

@@ -89,7 +89,9 @@ type Options struct {
 	SessionsPerMember, ScopesPerMember, MaxStreams int
 	Window, WriteTimeout, Heartbeat                time.Duration
 
-	TrustProblems func() []trust.Problem
+	TrustProblems        func() []trust.Problem
+	OnCall               func(ctx context.Context, caller access.Caller, shown access.Evidence)
+	ExpiringCertificates func() []trust.Certificate
 
 	// Metrics counts streams and refusals. If it is nil, nothing is counted.
 	Metrics Metrics

@@ -27,6 +27,7 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 	}
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
 	answer.ReachedLimits = s.reachedLimits()
+	s.addCertificates(access.CallerFrom(ctx), answer)
 	gossip := s.gossiped()
 	answer.TrustProblems = s.trustProblems(access.CallerFrom(ctx))
 	var jobs *registry.JobListing

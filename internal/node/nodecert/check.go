@@ -151,7 +151,7 @@ func FileWarnings(c *config.Config) config.Problems {
 }
 
 // ReplaceCA is the remedy for a CA that expires.
-const ReplaceCA = "replace it as docs/operate/security.md describes under Expiry"
+const ReplaceCA = "replace it as docs/operate/security.md describes under Replacing the CA"
 
 const (
 	certKey = "mesh.leadership.tls.cert"
