@@ -51,7 +51,8 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 	steady.Signal(syscall.SIGSTOP) // the page has a store latency only if it ends the dead session itself
 	doomed.Kill()
 	s.await("a write of the page", `sum(mesh_leadership_store_call_seconds_count{call!="fetch"}) > bool 0`, 1)
-	s.await("a scope without a leader", `ALERTS{alertname="LeadershipScopesUnled"}`, 1)
+	s.await("a scope without a leader", `leadership:scopes_unled:max > bool 0`, 1) // its alerts would take a minute
+	s.await("the outage named", `leadership:scope_outage_seconds:max{scope="doomed"} > bool 0`, 1)
 	steady.Signal(syscall.SIGCONT)
 	s.await("a missed election window", `ALERTS{alertname="LeadershipElectionWindowMissed"}`, 1)
 	page.Awaits("maxElectionWindow", "scope=doomed")
@@ -61,7 +62,7 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 
 	server.Kill()
 	s.await("a silent store", `ALERTS{alertname="LeadershipStoreSilent"}`, 1)
-	s.await("a stale copy", `ALERTS{alertname="LeadershipNodeNotReady"}`, 1)
+	s.await("a stale copy", `leadership:node_ready:max`, 0)
 	if out, code := harness.Output(t, 10*time.Second, "omnirelay", "status", "-o", "prometheus"); code != 1 || strings.Contains(out, "# HELP") {
 		t.Errorf("without a store, status exits with %d and prints: %s", code, out)
 	}

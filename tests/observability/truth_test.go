@@ -56,7 +56,7 @@ func (t truth) add(c column, n float64, row ...string) {
 // truthOf takes the scopes in the order of their ids, which in this mesh is also the order of their importance.
 func truthOf(scopes []*controlpb.Scope) truth {
 	t := truth{lostLeaders: nil, outages: nil}
-	for _, panel := range []string{"Shards not served", "Scopes without a leader", "Leaders omitted", "Other rows omitted"} {
+	for _, panel := range []string{"Shards not served", "Other scopes not served", "Scopes without a leader", "Leaders omitted", "Other rows omitted"} {
 		t.add(stat(panel), 0)
 	}
 	for _, s := range scopes {
@@ -125,6 +125,7 @@ func (m *mesh) comparePanels() (err error) {
 			up = 1
 		}
 		want.add(stat("Nodes ready"), up)
+		want.add(stat("Voters missing"), 1-up)
 		want.add(column{"Scraped", "A", "instance", false}, up, n.HTTP)
 	}
 	for c, rows := range want {
