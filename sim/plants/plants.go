@@ -63,7 +63,8 @@ type Line struct {
 // Woven returns an error in a build without plants.
 func Woven() error {
 	if !woven {
-		return errors.New("this build of simrun contains no injected bugs, because go install and go build cannot add them; " +
+		return errors.New("this build of simrun contains no injected bugs, because go install and go build cannot add them, " +
+			"and make build leaves them out while one is stale; " +
 			"use the simrun from a release archive, or run make build in a clone and use bin/simrun")
 	}
 	return nil
