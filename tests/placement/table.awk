@@ -43,5 +43,5 @@ END {
   for (s = 1; s <= situations; s++)
     for (file = 1; file <= files; file++)
       if (runs[files, situation[s]] && runs[file, situation[s]]) line(file, situation[s])
-  print "* over a quarter worse than the better release"
+  print "* over a quarter worse than the best release"
 }
