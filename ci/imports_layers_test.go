@@ -49,7 +49,7 @@ var confined = map[string][]string{
 }
 
 // simUsers are the only directories that may import sim, so that no other program can contain an injected bug.
-var simUsers = []string{"sim", "cmd/simrun", "ci/mutants"}
+var simUsers = []string{"sim", "cmd/simrun", "ci/mutants", "ci/protocols/release"}
 
 // toolUsers are the only directories outside internal/tool that may import it.
 var toolUsers = []string{"cmd", "internal/legacy/format1", "internal/legacy/migrate"}

@@ -30,6 +30,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/omnirelay/leadership/ci/internal/gosource"
 	"github.com/omnirelay/leadership/ci/mutants/active"
 	"github.com/omnirelay/leadership/sim"
 )
@@ -97,7 +98,7 @@ func namedRuns(seeds uint64) (runs []run) {
 }
 
 func (s *study) execute(dir string, size int, seed uint64, seeds string) error {
-	sources, err := load("./core/...")
+	sources, err := gosource.Load("./core/...")
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (s *study) build(dir, seeds string) (worker, error) {
 		return "", err
 	}
 	built := filepath.Join(scratch, "worker")
-	if _, err := goCommand("build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", built, "./ci/mutants/worker"); err != nil {
+	if _, err := gosource.Go("build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", built, "./ci/mutants/worker"); err != nil {
 		return "", err
 	}
 	program, err := os.ReadFile(built)

@@ -15,12 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/ci/internal/gosource"
 	"github.com/omnirelay/leadership/ci/mutants/active"
 )
 
 func sampleOf(t *testing.T, pattern string, size int, seed uint64) []*mutant {
 	t.Helper()
-	sources, err := load(pattern)
+	sources, err := gosource.Load(pattern)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestEachMutantDoesWhatItsDiffSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(dir, "sample.exe")
-	if _, err := goCommand("build", "-overlay", overlay, "-o", program, "./testdata/sample"); err != nil {
+	if _, err := gosource.Go("build", "-overlay", overlay, "-o", program, "./testdata/sample"); err != nil {
 		t.Fatal(err)
 	}
 	output := func(mutant int) string {

@@ -6,6 +6,8 @@ import (
 	"go/types"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/omnirelay/leadership/ci/internal/gosource"
 )
 
 // The kinds of mutants. A sample has equally many of each.
@@ -22,7 +24,7 @@ var kinds = []string{flippedComparison, droppedCondition, droppedStatement, swap
 type mutant struct {
 	number int // in the sample, from 1
 	kind   string
-	source *source
+	source *gosource.File
 	node   ast.Node
 	// becomes is the node's text in a diff. The build keeps the node and puts it between before and after, so that
 	// mutants can nest. In before, %d stands for the number.
@@ -35,16 +37,16 @@ var opposites = map[token.Token]token.Token{
 
 // finder collects the mutants of one file.
 type finder struct {
-	*source
+	*gosource.File
 	rng   *rand.Rand
 	found []*mutant
 }
 
 // findMutants returns every mutant of the sources, with one random partner for each field.
-func findMutants(sources []*source, rng *rand.Rand) (all []*mutant) {
+func findMutants(sources []*gosource.File, rng *rand.Rand) (all []*mutant) {
 	for _, s := range sources {
-		f := &finder{source: s, rng: rng}
-		ast.PreorderStack(s.tree, nil, func(n ast.Node, stack []ast.Node) bool {
+		f := &finder{File: s, rng: rng}
+		ast.PreorderStack(s.Tree, nil, func(n ast.Node, stack []ast.Node) bool {
 			if len(stack) == 0 {
 				return true
 			}
@@ -56,7 +58,7 @@ func findMutants(sources []*source, rng *rand.Rand) (all []*mutant) {
 }
 
 func (f *finder) visit(n, parent ast.Node) (descend bool) {
-	if e, ok := n.(ast.Expr); f.isMessage(n, parent) || ok && f.info.Types[e].Value != nil {
+	if e, ok := n.(ast.Expr); f.isMessage(n, parent) || ok && f.Info.Types[e].Value != nil {
 		return false
 	}
 	switch n := n.(type) {
@@ -88,7 +90,7 @@ func (f *finder) isMessage(n, parent ast.Node) bool {
 	if !ok {
 		return false
 	}
-	signature, ok := f.info.TypeOf(call.Fun).(*types.Signature)
+	signature, ok := f.Info.TypeOf(call.Fun).(*types.Signature)
 	if !ok || !signature.Variadic() {
 		return false
 	}
@@ -99,12 +101,12 @@ func (f *finder) isMessage(n, parent ast.Node) bool {
 }
 
 func (f *finder) add(kind string, n ast.Node, becomes, before, after string) {
-	f.found = append(f.found, &mutant{kind: kind, source: f.source, node: n, becomes: becomes, before: before, after: after})
+	f.found = append(f.found, &mutant{kind: kind, source: f.File, node: n, becomes: becomes, before: before, after: after})
 }
 
 func (f *finder) binary(e *ast.BinaryExpr) {
 	if opposite, ok := opposites[e.Op]; ok {
-		f.add(flippedComparison, e, f.textOf(e.X)+" "+opposite.String()+" "+f.textOf(e.Y), "(_mutant.Is(%d) != (", "))")
+		f.add(flippedComparison, e, f.TextOf(e.X)+" "+opposite.String()+" "+f.TextOf(e.Y), "(_mutant.Is(%d) != (", "))")
 	}
 	if e.Op != token.LAND && e.Op != token.LOR {
 		return
@@ -118,7 +120,7 @@ func (f *finder) binary(e *ast.BinaryExpr) {
 
 // force replaces a condition by a constant.
 func (f *finder) force(kind string, condition ast.Expr, value bool) {
-	switch t := f.info.Types[condition]; {
+	switch t := f.Info.Types[condition]; {
 	case t.Value != nil || !types.AssignableTo(t.Type, types.Typ[types.Bool]):
 	case value:
 		f.add(kind, condition, "true", "(_mutant.Skips(%[1]d) || _mutant.Saw(%[1]d, true, ", "))")
@@ -149,7 +151,7 @@ func (f *finder) statements(list []ast.Stmt) {
 			droppable = true
 		case *ast.ExprStmt:
 			call, ok := s.X.(*ast.CallExpr)
-			droppable = ok && f.textOf(call.Fun) != "panic" // the function may need it to end
+			droppable = ok && f.TextOf(call.Fun) != "panic" // the function may need it to end
 		}
 		if droppable {
 			f.add(droppedStatement, statement, "", "if !_mutant.Is(%d) { ", " }")
@@ -174,9 +176,9 @@ func (f *finder) field(e *ast.SelectorExpr, parent ast.Node) {
 	case *ast.UnaryExpr:
 		written = p.Op == token.AND
 	case *ast.SelectorExpr: // a method, which may have a pointer receiver
-		written = f.info.Types[e].Addressable()
+		written = f.Info.Types[e].Addressable()
 	}
-	other := f.textOf(e.X) + "." + partners[f.rng.IntN(len(partners))]
+	other := f.TextOf(e.X) + "." + partners[f.rng.IntN(len(partners))]
 	if written {
 		f.add(swappedField, e, other, "(*_mutant.Pick(%d, &", ", &"+other+"))")
 	} else {
@@ -185,7 +187,7 @@ func (f *finder) field(e *ast.SelectorExpr, parent ast.Node) {
 }
 
 func (f *finder) partners(e *ast.SelectorExpr) (names []string) {
-	selection := f.info.Selections[e]
+	selection := f.Info.Selections[e]
 	if selection == nil || selection.Kind() != types.FieldVal || len(selection.Index()) > 1 || !isPath(e.X) {
 		return nil
 	}
@@ -198,7 +200,7 @@ func (f *finder) partners(e *ast.SelectorExpr) (names []string) {
 		return nil
 	}
 	for v := range fields.Fields() {
-		visible := v.Exported() || v.Pkg() == f.pkg && v.Name() != "_"
+		visible := v.Exported() || v.Pkg() == f.Package && v.Name() != "_"
 		if visible && v.Name() != e.Sel.Name && types.Identical(v.Type(), selection.Type()) {
 			names = append(names, v.Name())
 		}

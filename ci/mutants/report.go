@@ -36,8 +36,8 @@ func (s *study) report(w io.Writer) error {
 		total = total.with(s.verdicts[i])
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	s.printCounts(table, "FILE", func(m *mutant) string { return m.source.name })
-	s.printCounts(table, "PACKAGE", func(m *mutant) string { return path.Dir(m.source.name) })
+	s.printCounts(table, "FILE", func(m *mutant) string { return m.source.Name })
+	s.printCounts(table, "PACKAGE", func(m *mutant) string { return path.Dir(m.source.Name) })
 	s.printCounts(table, "KIND", func(m *mutant) string { return m.kind })
 	fmt.Fprintf(table, "the default swarm caught %d of %d mutants (%d%%), and the named scenarios %d more; %d survived, and %d were never reached\n",
 		total.caught, len(s.sample), 100*total.caught/len(s.sample), total.named, total.survived, total.unreached)

@@ -1,100 +1,83 @@
-package registry
+package registry_test
 
 import (
-	"bytes"
-	"compress/gzip"
-	"encoding/binary"
-	"encoding/gob"
-	"errors"
-	"flag"
 	"fmt"
-	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 
+	"github.com/omnirelay/leadership/ci/protocols/recorded"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/coretest"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
-// testdata/recorded has logs of sharded services, which release 0.7 wrote for protocols 7 and 8. Never record them again.
-// To add a newly released protocol, run this in the release's source, and add its number to recordedProtocols:
-//
-//	go test ./core/registry -run TestRecordLogs -record-protocol N
+const moduleRoot = "../.."
 
-var (
-	recordedProtocols = []uint32{7, 8}
-	recordProtocol    = flag.Uint("record-protocol", 0, "write the recorded logs of this protocol, if there are none")
-	recordSeeds       = flag.Uint64("record-seeds", 24, "how many logs to write")
-)
-
-const hashEvery = 10 // entries
-
-type recordedLog struct {
-	Entries [][]byte
-	Hashes  []uint32 // of the state after every hashEvery entries
+// recordedFeatures must occur in the logs of every protocol that has them.
+var recordedFeatures = []struct {
+	name  string
+	since uint32
+	in    func(*registry.Outcome) bool
+}{
+	{"handover", 1, accepts(func(c *logpb.Command) bool { return c.GetTransfer() != nil })},
+	{"new node", 1, accepts(func(c *logpb.Command) bool { return c.GetAddNode() != nil })},
+	{"job", 4, accepts(func(c *logpb.Command) bool { return c.GetBeginRun() != nil })},
+	{"Lease", 4, accepts(func(c *logpb.Command) bool { return c.GetWriteLease() != nil })},
+	{"assignment", 5, accepts(func(c *logpb.Command) bool { return c.GetAssign() != nil })},
+	{"paced batch", 9, func(out *registry.Outcome) bool { return out.Queued }},
+	{"lapse", 9, func(out *registry.Outcome) bool {
+		return slices.ContainsFunc(out.Records, func(r *core.Record) bool { return r.Reason == core.ReasonLapsed })
+	}},
 }
 
-func recordedPath(protocol uint32) string {
-	return fmt.Sprintf("testdata/recorded/protocol%d.gob.gz", protocol)
-}
-
-// withShortMemory keeps the state small enough to be hashed often.
-func withShortMemory(g *Registry) *Registry {
-	g.Limit(1<<10, Limits{Replies: hashEvery, History: 1})
-	return g
-}
-
-func shortHash(g *Registry) uint32 {
-	hash := g.Hash()
-	return binary.BigEndian.Uint32(hash[:])
-}
-
-// A released protocol places every shard as it did in its release, also after a restart from a snapshot.
-func TestRecordedLogsReplayUnchanged(t *testing.T) {
-	for _, protocol := range recordedProtocols {
-		var logs []recordedLog
-		file := bytes.NewReader(coretest.Must(os.ReadFile(recordedPath(protocol))))
-		if err := gob.NewDecoder(coretest.Must(gzip.NewReader(file))).Decode(&logs); err != nil || len(logs) == 0 {
-			t.Fatalf("%s has no logs: %v", recordedPath(protocol), err)
-		}
-		for seed, l := range logs {
-			t.Run(fmt.Sprintf("protocol=%d/seed=%d", protocol, seed), l.replay)
-		}
+func accepts(wanted func(*logpb.Command) bool) func(*registry.Outcome) bool {
+	return func(out *registry.Outcome) bool {
+		i := slices.IndexFunc(out.Commands[:len(out.Results)], wanted)
+		return i >= 0 && out.Results[i].Code == ""
 	}
 }
 
-func (l recordedLog) replay(t *testing.T) {
-	g := withShortMemory(New(0))
-	for i, want := range l.Hashes {
-		var outcomes []*Outcome
-		for _, entry := range l.Entries[i*hashEvery:][:hashEvery] {
-			outcomes = append(outcomes, coretest.Must(g.Apply(g.Revision()+1, 1, entry)))
-		}
-		if got := shortHash(g); got != want {
-			for _, out := range outcomes {
-				t.Log(out.Revision, out.Commands, out.Results)
-				for _, r := range out.Records {
-					t.Log("  ", coretest.Record(r))
+// Every released protocol gives the same replies, records, views and state as in its release, also after a restart from a snapshot.
+// If this test fails, put the change behind a new rule. See docs/internals/protocols.md.
+func TestRecordedLogsReplayUnchanged(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // replays make much garbage and keep little
+	for _, release := range coretest.Must(recorded.Releases(moduleRoot)) {
+		t.Run(fmt.Sprint("protocol=", release.Protocol), func(t *testing.T) {
+			logs, err := recorded.Read(recorded.Path(moduleRoot, release.Protocol))
+			if err != nil {
+				t.Fatalf("%v; run go run ./ci/protocols record %s", err, release.Version)
+			}
+			seen := map[string]bool{}
+			for _, l := range logs {
+				replayRecorded(t, l, seen)
+			}
+			for _, f := range recordedFeatures {
+				if f.since <= release.Protocol && !seen[f.name] {
+					t.Errorf("the logs contain no %s", f.name)
 				}
 			}
-			t.Fatalf("the state's hash is %x after these entries, want %x: Apply has changed outside the version gate", got, want)
-		}
-		if i%15 == 14 {
-			g = restoreCopy(t, g)
-		}
+		})
 	}
 }
 
-func TestRecordLogs(t *testing.T) {
-	protocol := uint32(*recordProtocol)
-	if protocol == 0 {
-		t.Skip("needs -record-protocol")
+func replayRecorded(t *testing.T, l recorded.Log, seen map[string]bool) {
+	var last []*registry.Outcome
+	err := l.Replay(func(outcomes []*registry.Outcome) {
+		last = outcomes
+		for _, f := range recordedFeatures {
+			seen[f.name] = seen[f.name] || slices.ContainsFunc(outcomes, f.in)
+		}
+	})
+	if err == nil {
+		return
 	}
-	var logs []recordedLog
-	for seed := range *recordSeeds {
-		logs = append(logs, recordService(t, protocol, seed))
+	for _, out := range last {
+		t.Logf("%.1000s", fmt.Sprint(out.Revision, out.Commands, out.Results))
+		for _, r := range out.Records[:min(len(out.Records), 20)] {
+			t.Log("  ", coretest.Record(r))
+		}
 	}
-	file := coretest.Must(os.OpenFile(recordedPath(protocol), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600))
-	zipped := coretest.Must(gzip.NewWriterLevel(file, gzip.BestCompression))
-	if err := errors.Join(gob.NewEncoder(zipped).Encode(logs), zipped.Close(), file.Close()); err != nil {
-		t.Fatal(err)
-	}
+	t.Fatalf("Apply has changed outside the version gate: %v", err)
 }

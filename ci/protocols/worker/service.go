@@ -1,99 +1,91 @@
-package registry
+package main
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/ci/protocols/recorded"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/logpb"
 )
+
+const serviceEntries = 160 // the approximate length of a generated log
 
 // serviceRecorder plays the workers, the registrar and the operator of a sharded service, and records their log.
 type serviceRecorder struct {
 	*rand.Rand
-	registryStory
-	t       *testing.T
-	log     recordedLog
-	wall    time.Duration
-	shards  []string
-	options []string // from which each worker takes one
-	healths []string // likewise
-	workers map[core.SessionID]recordedWorker
+	driver
+	size     int // the most workers
+	members  []string
+	pauses   []int            // seconds, from which each pause takes one
+	troubles []int            // see disturb
+	late     []*logpb.Command // planned, but not proposed yet
+	shards   []string
+	options  []string // from which each worker takes one
+	healths  []string // likewise
+	workers  map[core.SessionID]recordedWorker
 }
 
 type recordedWorker struct{ member, process, options, health string }
 
-func recordService(t *testing.T, protocol uint32, seed uint64) recordedLog {
+// generateService returns a random log. Each seed has only some kinds of trouble, so that those repeat and meet each other.
+func generateService(protocol uint32, seed uint64) recorded.Log {
 	r := &serviceRecorder{
-		Rand: rand.New(rand.NewPCG(seed, uint64(protocol))), registryStory: registryStory{g: withShortMemory(New(0)), term: 1},
-		t: t, wall: 1000 * time.Hour, workers: map[core.SessionID]recordedWorker{},
+		Rand: rand.New(rand.NewPCG(seed, uint64(protocol))), driver: newDriver(fmt.Sprint("service/", seed), protocol),
+		workers: map[core.SessionID]recordedWorker{},
 	}
-	r.options = anyOf(r, []string{""}, []string{"prepares=1"}, []string{"labels=zone:a", "labels=zone:b prepares=1"},
-		[]string{"", "", "prepares=1", "reports=0", "weight=2", "priority=1", "labels=shard-capacity:9"})
-	r.healths = []string{"healthy", "healthy", anyOf(r, "healthy", "slow", "failing"), "slow", "hung", "failing", "flaky"}
-	r.do("bootstrap")
-	r.do("activate version=%d", anyOf(r, protocol, protocol, protocol, protocol-1))
-	r.do("open ctl stands=global")
-	r.do("declare global-control")
-	for _, set := range anyOf(r, "s", "st") {
-		first := len(r.shards)
-		for i := range anyOf(r, 6, 14, 24, 40) {
-			r.shards = append(r.shards, fmt.Sprintf("shard/%c/%02d", set, i))
-		}
-		r.do("declare %s %s", strings.Join(r.shards[first:], " "), anyOf(r, "", "", "", "", "fast=1", "fast=1", "by=zone spread=1 stable=2s"))
-	}
-	for len(r.log.Entries) < 500 {
-		if len(r.log.Entries) > 100 && r.g.RulesVersion() < protocol {
+	r.setUp()
+	for len(r.log.Entries) < serviceEntries {
+		if len(r.log.Entries) > serviceEntries/3 && r.Registry.RulesVersion() < protocol {
 			r.do("activate version=%d", protocol)
 		}
 		r.disturb()
-		for range r.IntN(4) {
+		for range r.IntN(3) {
 			r.tick()
 		}
-		r.wall += time.Duration(anyOf(r, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 8, 10, 15, 30, 58, 65, anyOf(r, -2, -2, 250, 890))) * time.Second
+		r.wall += time.Duration(anyOf(r, 0, 0, anyOf(r, r.pauses...))) * time.Second
 	}
 	return r.log
 }
 
-func anyOf[T any](r *serviceRecorder, among ...T) T { return among[r.IntN(len(among))] }
-
-func (r *serviceRecorder) parse(format string, args ...any) *logpb.Command {
-	r.requests %= 4 * hashEvery // ids that repeat compress well, and the registry has forgotten them by then
-	return r.command(coretest.Parse(r.t, fmt.Sprintf(format, args...)))
-}
-
-func (r *serviceRecorder) do(format string, args ...any) { r.propose(r.parse(format, args...)) }
-
-func (r *serviceRecorder) propose(commands ...*logpb.Command) {
-	entry := &logpb.Entry{WallNs: int64(r.wall)}
-	for _, c := range commands {
-		if c = r.g.Compatible(c); checkProposed(c) == nil && r.g.Gate(c) == nil {
-			c.CorrelationId = ""
-			entry.Commands = append(entry.Commands, c)
+func (r *serviceRecorder) setUp() {
+	r.size, r.members = anyOf(r, 2, 3, 4, 5, 7), anyOf(r, []string{"w"}, []string{"w", "w", "v"}, []string{"s", "t", "u", "v", "w"})
+	r.pauses = anyOf(r, []int{0}, []int{1, 2, 4}, []int{4, 10, 15, 31}, []int{-2, 1, 2, 4, 8, 10, 15, 30, 58, 65, 65, 250, 890})
+	r.troubles = append(r.Perm(30)[:anyOf(r, 4, 8, 30)], 0, 29)
+	r.maxShards = anyOf(r, nil, new(uint32(64)), new(uint32(r.IntN(4))))
+	r.options = anyOf(r, []string{""}, []string{"prepares=1"}, []string{"labels=zone:a", "labels=zone:b prepares=1"},
+		[]string{"", "", "prepares=1", "reports=0", "weight=2", "priority=1", "labels=shard-capacity:4"}, []string{"", "reports=0", "reports=0 prepares=1"},
+		[]string{"prepares=1", "prepares=1 priority=1", "weight=4"}, []string{"labels=zone:a", "labels=zone:b", "labels=zone:b priority=1"})
+	r.healths = []string{"healthy", "healthy", anyOf(r, "healthy", "slow", "failing"), "slow", "hung", "failing", "flaky"}
+	r.healths = anyOf(r, r.healths, r.healths, r.healths[:2], []string{"healthy", anyOf(r, r.healths[3:]...)})
+	r.do("bootstrap")
+	r.do("activate version=%d", r.protocol-anyOf[uint32](r, 0, 0, 0, 0, 0, 0, 0, 1))
+	r.do("open ctl stands=global")
+	r.do("declare global-control")
+	for _, set := range anyOf(r, "s", "s", "st") {
+		first := len(r.shards)
+		for i := range anyOf(r, 3, 6, 9, 14, 14, 30) {
+			r.shards = append(r.shards, fmt.Sprintf("shard/%c/%02d", set, i))
 		}
+		r.do("declare %s %s", strings.Join(r.shards[first:], " "), anyOf(r, "", "", "", "", "fast=1", "fast=1", "by=zone spread=1 stable=2s", anyOf(r, "prefer=v", "by=zone zones=a,b stable=5s")))
 	}
-	if len(entry.Commands) == 0 {
-		return
-	}
-	payload := coretest.MustMarshal(r.t, entry)
-	coretest.Must(r.g.Apply(r.g.Revision()+1, 1, payload))
-	if r.log.Entries = append(r.log.Entries, payload); len(r.log.Entries)%hashEvery == 0 {
-		r.log.Hashes = append(r.log.Hashes, shortHash(r.g))
+	for range r.IntN(r.size + 1) {
+		r.start(r.newWorker(), "")
 	}
 }
+
+func anyOf[T any](r *serviceRecorder, among ...T) T { return among[r.IntN(len(among))] }
 
 func (r *serviceRecorder) newWorker() recordedWorker {
 	name := anyOf(r, fmt.Sprint("p", r.IntN(12)), fmt.Sprint("p", r.IntN(12)), anyOf(r, "", fmt.Sprint("h", 100+r.IntN(9))))
-	return recordedWorker{anyOf(r, "w", "w", "w", "v"), name, anyOf(r, r.options...), anyOf(r, r.healths...)}
+	return recordedWorker{anyOf(r, r.members...), name, anyOf(r, r.options...), anyOf(r, r.healths...)}
 }
 
 func (r *serviceRecorder) start(w recordedWorker, more string) {
-	id := r.g.NextSession()
+	id := r.Registry.NextSession()
 	r.workers[id] = w
 	c := r.parse("open %s stands=shard reports=1 ttl=3s process=%s %s %s", w.member, w.process, w.options, more)
 	open := c.GetOpenSession()
@@ -113,12 +105,15 @@ func (r *serviceRecorder) start(w recordedWorker, more string) {
 func (r *serviceRecorder) stop(id core.SessionID) {
 	c := r.parse("%s %d", anyOf(r, "expire", "close"), id)
 	if closing := c.GetCloseSession(); closing != nil {
-		closing.Exited = r.IntN(2) == 0
+		closing.Exited = r.Registry.RecordsExits() && r.IntN(2) == 0
+		closing.Lapsed = !closing.Exited && r.IntN(3) == 0
 	}
 	r.propose(c)
 }
 
-func (r *serviceRecorder) live() []core.SessionID { return r.g.SessionsAfter(1, core.MaxSessions) }
+func (r *serviceRecorder) live() []core.SessionID {
+	return r.Registry.SessionsAfter(1, core.MaxSessions)
+}
 
 func (r *serviceRecorder) disturb() {
 	all := r.live()
@@ -127,8 +122,8 @@ func (r *serviceRecorder) disturb() {
 		return
 	}
 	id := anyOf(r, anyOf(r, all...), all[len(all)-1])
-	switch w, n := r.workers[id], r.IntN(24); {
-	case n < 4 && len(all) < 5:
+	switch w, n := r.workers[id], anyOf(r, r.troubles...); {
+	case n < 4 && len(all) < r.size:
 		r.start(r.newWorker(), "")
 	case n < 5:
 		r.stop(id)
@@ -147,8 +142,32 @@ func (r *serviceRecorder) disturb() {
 		r.workers[id] = w
 	case n < 14:
 		r.outage(all)
+	case n < 17:
+		r.lapse(anyOf(r, []core.SessionID{id}, []core.SessionID{id}, all))
+	case n < 18:
+		r.release(id, false)
 	default:
 		r.operate(id)
+	}
+}
+
+// lapse lets the leases of some workers run out, up to three times in a row.
+func (r *serviceRecorder) lapse(ids []core.SessionID) {
+	for range 1 + r.IntN(3) {
+		for _, id := range ids {
+			r.release(id, true)
+		}
+		if r.IntN(2) == 0 {
+			r.tick()
+		}
+	}
+}
+
+func (r *serviceRecorder) release(id core.SessionID, lapsed bool) {
+	if held := r.led(id); len(held) > 0 {
+		c := r.parse("resign %d", id)
+		c.GetResign().GivenUp, c.GetResign().Lapsed = anyOf(r, held, held[:1]), lapsed
+		r.propose(c)
 	}
 }
 
@@ -181,18 +200,18 @@ func (r *serviceRecorder) outage(all []core.SessionID) {
 func (r *serviceRecorder) operate(id core.SessionID) {
 	w, first := r.workers[id], r.IntN(len(r.shards))
 	fill := strings.NewReplacer("N", fmt.Sprint(id), "W", w.member+" process="+w.process, "S", r.shards[first],
-		"M", strings.Join(r.shards[first:min(first+12, len(r.shards))], " "), "T", anyOf(r, "", "", "within=2s"))
+		"M", strings.Join(r.shards[first:min(first+12, len(r.shards))], " "), "T", anyOf(r, "", "", "within=2s", "within=0s"))
 	line, undo, _ := strings.Cut(fill.Replace(anyOf(r,
 		"cordon W drain=1 T; uncordon W", "cordon W drain=1 T; uncordon W", "withdraw N kind=shard drain=1; close N",
-		"assign M to=W leading=global-control fence=1; assign M leading=global-control fence=1", "assign M to=W T; assign M",
+		"assign M to=W leading=global-control fence=1; assign M leading=global-control fence=1", "assign M to=W T leading=global-control fence=1; read",
 		"transfer S T; cancel-transfer S", "transfer S to=W; cancel-transfer S", "cordon-scopes M; uncordon-scopes M",
-		"note N; cancel N", "stand N scope=S; withdraw N scope=S",
+		"retire S T; declare S", "cordon W; uncordon W", "transfer S to=W T; read", "note N; cancel N", "stand N scope=S; withdraw N scope=S",
 	)), ";")
 	r.do("%s", line)
-	for range r.IntN(5) {
+	for range r.IntN(4) {
 		r.tick()
 	}
-	if r.IntN(3) == 0 {
+	if r.IntN(2) == 0 {
 		r.disturb()
 	}
 	r.do("%s", undo)
@@ -201,29 +220,17 @@ func (r *serviceRecorder) operate(id core.SessionID) {
 // tick lets a little time pass, in which the registrar plans and the workers answer.
 func (r *serviceRecorder) tick() {
 	r.wall += time.Duration(anyOf(r, 250, 500, 1000, 1000, 2000)) * time.Millisecond
-	now := int64(r.wall)
-	if due, _, _ := r.g.PlanElectionsAt(0, now); len(due) > 0 {
-		c := r.parse("read")
-		c.Kind = &logpb.Command_Elect{Elect: &logpb.Elect{Scopes: due}}
-		r.propose(c)
-	}
-	var planned []*logpb.Command
-	for _, late := range r.g.Overdue(now, 2) {
-		planned = append(planned, r.parse("insist %s %d", late.Scope, late.Fence))
-	}
-	if r.g.UnmetAssignments() > 0 {
+	r.propose(r.elections(anyOf(r, 3, 64, 64))...)
+	planned := append(r.late, r.moves(2, anyOf(r, 0, 3, 12))...)
+	if r.Registry.UnmetAssignments() > 0 {
 		planned = append(planned, r.parse("follow %s", strings.Join(r.shards, " ")))
 	}
-	moves, _ := r.g.PlanMovesAt(0, now)
-	drains, _ := r.g.PlanDrainsAt(0, now)
-	for _, m := range append(r.g.NextStep(moves, anyOf(r, 0, 3), now), drains...) {
-		c := r.parse("read")
-		c.Kind = &logpb.Command_Transfer{Transfer: m}
-		planned = append(planned, c)
+	if r.late = nil; r.IntN(6) == 0 {
+		r.late, planned = planned, nil
 	}
 	r.propose(planned...)
 	for _, id := range r.live() {
-		if s, _ := r.g.Session(id); !s.Noted && (r.workers[id].health != "slow" || r.IntN(4) == 0) {
+		if s, _ := r.Registry.Session(id); !s.Noted && (r.workers[id].health != "slow" || r.IntN(4) == 0) {
 			r.answer(id)
 		}
 	}
@@ -232,7 +239,7 @@ func (r *serviceRecorder) tick() {
 func (r *serviceRecorder) answer(id core.SessionID) {
 	c, health := r.parse("resign %d", id), r.workers[id].health
 	a := c.GetResign()
-	for _, sc := range r.g.Scopes() {
+	for _, sc := range r.Registry.Scopes() {
 		held := &logpb.Leadership{Scope: sc.Spec.Id, Fence: sc.Fence}
 		leads, prepares := sc.Leader.Session == id, sc.Successor == id && sc.Ask.Preparing
 		switch fails := health == "failing" || health == "flaky" && r.IntN(4) == 0; {
@@ -253,9 +260,8 @@ func (r *serviceRecorder) answer(id core.SessionID) {
 	if len(a.GivenUp)+len(a.Opened)+len(a.Rests)+len(a.Ready) == 0 {
 		return
 	}
-	if r.IntN(20) == 0 { // the answer arrives late
+	if r.IntN(20) == 0 && len(r.log.Entries) < serviceEntries { // the answer arrives late
 		r.disturb()
-		c.Base = r.g.Revision()
 	}
 	r.propose(c)
 }
