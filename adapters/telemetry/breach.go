@@ -19,7 +19,7 @@ const (
 // mostNamed is how many scopes the log names at once: one member may take thousands with it.
 const mostNamed = 100
 
-// breach is a vacancy that has outlasted the window. A planned vacancy is reported as a warning first, and as an error if it lasts.
+// breach is a vacancy that has outlasted the window. A planned vacancy is reported at a lower level first, and as an error if it lasts.
 type breach struct {
 	scope   string
 	unled   time.Duration

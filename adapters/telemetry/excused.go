@@ -11,23 +11,14 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Four kinds of time without a leader do not count towards the election window: the delays that the electors of a
-// Kubernetes Lease choose, the wait after a restore or fence jump, incidents from before this node started, and the start
-// of a new shard.
+// Three kinds of time without a leader do not count towards the election window: the delays that the electors of a
+// Kubernetes Lease choose, the wait after a restore or fence jump, and incidents from before this node started.
 
 // startGrace is how much longer than the window a start or a deployment may leave a scope vacant before that is an error.
 const startGrace = time.Minute
 
 // longestFailover is the longest vacancy that is timed as a failover. The next use of a dead process's lock can come days later.
 const longestFailover = time.Hour
-
-// firstDelay returns the delay of the window of a scope that has had term leaders.
-func firstDelay(kind string, term uint64) time.Duration {
-	if kind == core.KindShard && term == 0 {
-		return startGrace
-	}
-	return 0
-}
 
 // leaderFailed reports whether a record ends a leadership that was not given up in order.
 func leaderFailed(r *core.Record) bool {
@@ -38,6 +29,9 @@ func leaderFailed(r *core.Record) bool {
 func (p *past) level(late time.Duration) slog.Level {
 	if p.failed || p.delay+late > startGrace {
 		return slog.LevelError
+	}
+	if p.fresh {
+		return slog.LevelInfo
 	}
 	return slog.LevelWarn
 }

@@ -97,7 +97,7 @@ func TestTheWaitAfterAJumpIsNoBreach(t *testing.T) {
 				w.say(fmt.Sprint("end-formation ", formation))
 				w.pass(after)
 				w.say("open b", "stand 1000")
-				// The scope that never had a leader is only a warning.
+				// The scope that never had a leader logs no error.
 				w.wantErrors(breaches/2, fmt.Sprint("mesh_leadership_sla_breaches_total ", breaches),
 					`mesh_leadership_scopes{state="led"} 2`, "mesh_leadership_election_duration_ms_count 1")
 			})

@@ -134,10 +134,10 @@ func NewMetrics(o Options) *Metrics {
 
 func (m *Metrics) timeElections(auto promauto.Factory) {
 	buckets := []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}
-	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow. A new shard has a minute more for its first election."))
+	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow."))
 	m.lateFailovers = auto.NewCounter(opts("failover_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow after its leader had failed. Starts and orderly stops do not count."))
 	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms", Buckets: buckets,
-		Help: "Failover latency: milliseconds until a scope's election, measured from the previous leader's resignation or last sign of life, or from the scope's declaration. A shard's first election does not count."})
+		Help: "Failover latency: milliseconds until a scope's election, measured from the previous leader's resignation or last sign of life, or from the scope's declaration."})
 	m.failover = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "failover_duration_ms", Buckets: buckets,
 		Help: "Milliseconds from a failed leader's last sign of life until its successor's election, if that comes within an hour. Starts and orderly stops do not count."})
 }

@@ -180,8 +180,8 @@ func TestRecordsBecomeLinesAndCounts(t *testing.T) {
 		`mesh_leadership_transitions_total{scope_kind="shard",transition="elected"} 2`,
 		`mesh_leadership_transitions_total{scope_kind="shard",transition="stepped_down"} 1`,
 		`mesh_leadership_transitions_total{scope_kind="custom",transition="elected"} 2`,
-		`mesh_leadership_election_duration_ms_count 5`, // not the shard's first
-		`mesh_leadership_election_duration_ms_sum 500`,
+		`mesh_leadership_election_duration_ms_count 6`,
+		`mesh_leadership_election_duration_ms_sum 750`,
 		`mesh_leadership_records_total{kind="scope_declared"} 3`,
 		`mesh_leadership_split_brain_total{reason="elected-while-led"} 0`,
 		`mesh_leadership_split_brain_total{reason="fence-not-raised"} 0`,

@@ -68,16 +68,18 @@ type history struct {
 
 // past is what the records told of one scope.
 type past struct {
-	led      bool
-	fence    uint64
-	vacantAt time.Time     // when it was first seen to be vacant; zero: it is not
-	vacantNs int64         // registrar's wall clock at the last sign of the leader's life; 0: not known
-	breached bool          // its vacancy is counted as a breach
-	failed   bool          // its vacancy follows the failure of a leader
-	named    bool          // the log has named it for that
-	waited   bool          // its vacancy includes the wait after a restore or fence jump
-	ttl      time.Duration // of the latest leader's lease; 0: not known
-	delay    time.Duration // from the start of its vacancy to the start of the election window
+	led          bool
+	fence        uint64
+	vacantAt     time.Time     // when it was first seen to be vacant; zero: it is not
+	vacantNs     int64         // registrar's wall clock at the last sign of the leader's life; 0: not known
+	breached     bool          // its vacancy is counted as a breach
+	failed       bool          // its vacancy follows the failure of a leader
+	fresh        bool          // it waits for its first election
+	uncordonedNs int64         // registrar's wall clock when its cordon ended; 0: it had none
+	named        bool          // the log has named it for that
+	waited       bool          // its vacancy includes the wait after a restore or fence jump
+	ttl          time.Duration // of the latest leader's lease; 0: not known
+	delay        time.Duration // from the start of its vacancy to the start of the election window
 }
 
 func (h *history) past(scope string) *past {
@@ -142,9 +144,10 @@ func (h *history) follow(r *core.Record) {
 		p := h.past(r.Scope)
 		*p = past{led: true, fence: max(p.fence, r.Fence), ttl: leaderTTL(r)}
 	case kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
-		h.vacate(r.Scope, r.WallNs, firstDelay(r.ScopeKind, r.Term))
+		h.vacate(r.Scope, r.WallNs, 0)
+		h.scopes[r.Scope].fresh = true
 	case kind == core.EventScopeUncordoned && h.scopes[r.Scope] != nil && !h.scopes[r.Scope].led:
-		h.wantAgain(r.Scope, r.WallNs)
+		h.scopes[r.Scope].failed, h.scopes[r.Scope].uncordonedNs = false, r.WallNs
 	case kind.EndsLeadership():
 		h.past(r.Scope).failed = leaderFailed(r)
 		delay := h.past(r.Scope).electorDelay(r)
@@ -179,7 +182,7 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	timed = timed && !m.history.waiting
 	p.failed = p.failed && r.WantedNs == 0 // otherwise it has been idle since
 	if timed {
-		m.timeElection(p, r, unled)
+		m.timeElection(p, unled)
 	}
 	switch {
 	case p.breached && !p.named: // a second line for each shard of a long queue would add to the load
@@ -187,7 +190,8 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
 	case timed && unled > m.o.MaxElectionWindow:
 		m.countBreach(p.failed)
-		if level := p.level(unled - m.o.MaxElectionWindow); m.history.mayName(level, r.ScopeKind) {
+		wanted := min(unled, time.Duration(r.WallNs-p.uncordonedNs))
+		if level := p.level(wanted - m.o.MaxElectionWindow); m.history.mayName(level, r.ScopeKind) {
 			m.lines.add(level, unledTooLong, r, slog.Duration("unled", unled))
 		} else {
 			m.history.unnamed.add(level)
@@ -195,11 +199,9 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	}
 }
 
-func (m *Metrics) timeElection(p *past, r *core.Record, unled time.Duration) {
+func (m *Metrics) timeElection(p *past, unled time.Duration) {
 	ms := float64(unled) / float64(time.Millisecond)
-	if r.ScopeKind != core.KindShard || r.Term != 1 {
-		m.election.Observe(ms)
-	}
+	m.election.Observe(ms)
 	if p.failed && unled < longestFailover {
 		m.failover.Observe(ms)
 	}

@@ -79,13 +79,13 @@ func TestOnlyAFailureBeginsAFailover(t *testing.T) {
 		after                       string
 		breaches, failovers, errors int
 	}{
-		"a new shard":             {"declare shard/a/0; open a", 50 * time.Second, back, 0, 0, 0},
+		"a new shard":             {"declare shard/a/0; open a", 50 * time.Second, back, 1, 0, 0},
 		"a shard without workers": {"declare shard/a/0; open a", 70 * time.Second, back, 1, 0, 1},
 		"a new scope":             {"declare a; open a", 50 * time.Second, back, 1, 0, 0},
 		"a restart":               {led + "close 1", 50 * time.Second, back, 1, 0, 0},
 		"a long stop":             {led + "close 1", 70 * time.Second, back, 1, 0, 1},
 		"a slow handover":         {led + "transfer a", 50 * time.Second, "resign 1 a 1", 0, 0, 0},
-		"a cordon":                {led + "cordon-scopes a; resign 1 a 1", time.Hour, "uncordon-scopes a", 0, 0, 0},
+		"a cordon":                {led + "cordon-scopes a; resign 1 a 1", time.Hour, "uncordon-scopes a", 1, 0, 0},
 		"failed work":             {led + "close 1 failed=1", 6 * time.Second, back, 1, 1, 1},
 		"a dead leader":           {led + "expire 1 term=1 number=1", 6 * time.Second, back, 1, 1, 1},
 	} {

@@ -25,12 +25,6 @@ func (h *history) vacate(scope string, sinceNs int64, delay time.Duration) {
 	h.vacancies = append(h.vacancies, vacancy{scope: scope, of: p, since: p.vacantAt})
 }
 
-// wantAgain restarts the window of a scope that has been idle or cordoned.
-func (h *history) wantAgain(scope string, sinceNs int64) {
-	h.scopes[scope] = &past{fence: h.past(scope).fence}
-	h.vacate(scope, sinceNs, 0)
-}
-
 func (h *history) lasts(v vacancy) bool {
 	return v.of.vacantAt.Equal(v.since) && h.scopes[v.scope] == v.of
 }
@@ -50,8 +44,7 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	})
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
-			now, _ := g.Scope(id)
-			h.vacate(id, 0, firstDelay(now.Spec.Kind, now.Term))
+			h.vacate(id, 0, 0)
 		}
 	}
 }
@@ -63,7 +56,8 @@ func (h *history) wake(g *registry.Registry) {
 		if !g.IdleAt(scope, wallNs) {
 			delete(h.idle, scope)
 			if now, declared := g.Scope(scope); declared && !now.Led && h.lasts(v) {
-				h.wantAgain(scope, now.VacantSinceWall)
+				v.of.failed = false
+				h.vacate(scope, now.VacantSinceWall, 0)
 			}
 		}
 	}
@@ -79,7 +73,7 @@ func (h *history) setIdleAside(g *registry.Registry) {
 	setAside := func(v vacancy) bool {
 		idle := g.IdleAt(v.scope, wallNs) && h.lasts(v)
 		if idle {
-			h.idle[v.scope], v.of.vacantNs = v, 0 // its election says since when it was wanted
+			h.idle[v.scope] = v
 		}
 		return idle
 	}
@@ -111,7 +105,7 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		switch {
 		case !h.lasts(v):
 			continue
-		case level < slog.LevelError:
+		case late > 0 && level < slog.LevelError:
 			h.starting = append(h.starting, v)
 		case late <= 0:
 			h.delayed = append(h.delayed, v)
