@@ -22,7 +22,10 @@ class CertificateTest(Case):
 
         issue("95s")  # it is due at once, and outlasts the test's patience
         options: leadership.ClusterOptions = {"cert": tls / "due.pem", "cert_key": tls / "due-key.pem"}
-        with contextlib.closing(leadership.watch("renewed", **options)) as events, leadership.lead("renewed", ttl=20, **options) as lease:
+        with (
+            contextlib.closing(leadership.watch("renewed", **options)) as events,
+            leadership.lead("renewed", ttl=20, **options) as lease,
+        ):
             next(events)
             self.assertTrue(warns())
             issue("60d")

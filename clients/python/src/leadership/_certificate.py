@@ -40,7 +40,7 @@ def _seconds(year: bytes, rest: bytes) -> float:
 
 
 class DatedConnection(http.client.HTTPSConnection):
-    """Knows the certificate of its handshake. That one is proven, so it stays in use until shortly before the nodes would warn."""
+    """Knows the certificate of its handshake. That one is proven, so it is kept until shortly before the nodes would warn."""
 
     def __init__(self, host: str, port: int, context: ssl.SSLContext, path: Path | None, validity: Validity | None) -> None:
         super().__init__(host, port, context=context)
