@@ -64,8 +64,7 @@ help: ## Show this list
 .PHONY: build
 build: ## Build leaderd, omnirelay and simrun into bin/
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
-	go run ./sim/plants/weave bin/planted $(PLANT)
-	go build -overlay bin/planted/overlay.json -o bin/ ./cmd/simrun
+	ci/build-simrun $(PLANT)
 
 .PHONY: run
 run: ## Build leaderd and omnirelay, and run a three-node cluster on this machine; Ctrl-C stops it
@@ -164,7 +163,7 @@ chaos: ## Run the long versions of the store and cluster tests, and power failur
 	LEADERSHIP_CHAOS=1 go test -tags setup,chaos -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
 
 .PHONY: scorecard
-scorecard: ## Compare the placement of shards with releases 0.6 and 0.7; see tests/placement/README.md
+scorecard: ## Compare the placement of shards with releases 0.6 to 0.8; see tests/placement/README.md
 	ci/scorecard
 
 .PHONY: bench bench-quick
