@@ -170,7 +170,12 @@ func (d *drill) evaluate() {
 	}
 	promtool := exec.Command("promtool", "test", "rules", file)
 	promtool.Env = append(os.Environ(), "GOGC=400", "GOMAXPROCS=1")
-	out, err := promtool.CombinedOutput()
+	// A pipe would fill up in a replay, where no goroutine runs during another's system call.
+	output := must(os.Create(filepath.Join(d.t.TempDir(), "answers")))
+	defer output.Close()
+	promtool.Stdout, promtool.Stderr = output, output
+	err := promtool.Run()
+	out := must(os.ReadFile(output.Name()))
 	answers := promtoolAnswer.FindAllStringSubmatch(strings.ReplaceAll(string(out), strconv.Quote(query), "..."), -1)
 	if len(answers) != len(questions) {
 		d.t.Fatalf("promtool, which ci/setup installs, answered %d of %d queries: %v\n%.8000s", len(answers), len(questions), err, out)
