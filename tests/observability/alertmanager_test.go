@@ -22,8 +22,8 @@ import (
 // A real Alertmanager with the shipped configuration gets the alerts of several clusters, and forms one group for each outage.
 func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 	firing := map[string]string{
-		"one-set":     "SetNotServed:set:a LoadingSlow:set:a ScopesUnled ShardsNotOpen ShardsLackRoom ElectionWindowMissed ElectionsSlow",
-		"three":       "SetNotServed:set:a SetNotServed:set:b ScopeNotServed:scope:c ScopesUnled",
+		"one-set":     "ShardsNotServed:set:a LoadingSlow:set:a ScopesUnled ShardsNotOpen ShardsLackRoom ElectionWindowMissed ElectionsSlow",
+		"three":       "ShardsNotServed:set:a ShardsNotServed:set:b ScopeNotServed:scope:c ScopesUnled",
 		"slow":        "LoadingSlow:set:a ShardsNotOpen",
 		"no-majority": "NoRegistrar NodeDown:instance:a NodeDown:instance:b NodeNotReady KeepalivesUnanswered:instance:c",
 		"no-store":    "NoRegistrar StoreSilent:instance:a StoreSilent:instance:b NodeNotReady",

@@ -27,7 +27,7 @@ var writtenFaults = map[string][]writtenSeries{
 	"SplitBrain":               {{"_split_brain_total", 0, 1}},
 	"ClusterDown":              {{"up", 1, 0}},
 	"NoRegistrar":              {{"_registrar", 1, 0}},
-	"SetNotServed":             {{`_set_unserved_seconds set="a",state="failing"`, 0, 61}},
+	"ShardsNotServed":          {{`_set_unserved_seconds set="a",state="failing"`, 0, 61}},
 	"ScopeNotServed":           {{`_scope_unserved_seconds scope="a",state="vacant"`, 0, 61}},
 	"MoreNotServed":            {{`_omitted_unserved_seconds state="vacant"`, 0, 61}},
 	"LoadingSlow":              {{`_set_unserved_seconds set="a",state="loading"`, 60, 71}},
@@ -185,7 +185,7 @@ func TestOnlyWhatCannotBeRepairedEndsAfterADay(t *testing.T) {
 	c.add("_audit_missing_records", "0 9x25")
 	c.add(`_set_unserved_seconds set="a",state="vacant"`, "0+3600x26")
 	c.add(`_scope_unserved_seconds scope="a",state="vacant"`, "0+3600x26")
-	for name, stays := range map[string]int{"ClusterDown": 0, "JobFailed": 0, "AuditGap": 0, "SetNotServed": 1, "ScopeNotServed": 1} {
+	for name, stays := range map[string]int{"ClusterDown": 0, "JobFailed": 0, "AuditGap": 0, "ShardsNotServed": 1, "ScopeNotServed": 1} {
 		c.expect("Leadership"+name, 23*time.Hour, 1)
 		c.expect("Leadership"+name, 25*time.Hour, stays)
 	}

@@ -18,15 +18,15 @@ var falsehoods = map[string]struct {
 	breaks rule
 	change func(*drill, *sight)
 }{
-	"only past failovers": {ruleHeard, silence("SetNotServed ScopesUnled")},
+	"only past failovers": {ruleHeard, silence("ShardsNotServed ScopesUnled")},
 	"unheard voter":       {ruleHeard, silence(nodeAlerts)},
 	"unheard job":         {ruleHeard, silence(jobAlerts)},
 	"healthy status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict.Troubles = nil }},
 	"green outage":        {ruleHeard, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 0 }},
 	"no page":             {ruleNotLater, silence("NoRegistrar")},
 	"late death":          {ruleNotLater, func(d *drill, s *sight) { silence(failoverAlerts)(d, s); s.released = nil }},
-	"only a count":        {ruleNamed, silence("SetNotServed")},
-	"wrong set":           {ruleQuiet, raise(alert{name: "SetNotServed", subject: subject{"set", "other"}})},
+	"only a count":        {ruleNamed, silence("ShardsNotServed")},
+	"wrong set":           {ruleQuiet, raise(alert{name: "ShardsNotServed", subject: subject{"set", "other"}})},
 	"error at the start":  {ruleQuiet, func(d *drill, _ *sight) { d.errors = []loggedError{{at: d.causes[0].from}} }},
 	"endless alert":       {ruleOver, raise(alert{name: "NoRegistrar"})},
 	"unstated window":     {ruleOver, func(d *drill, _ *sight) { d.monitoring.endsAfter = nil }},

@@ -31,7 +31,7 @@ const (
 	loadAlerts     = "LoadingSlow ShardsNotOpen "
 	failoverAlerts = "ElectionWindowMissed ElectionsSlow Churn "
 	scopeAlerts    = failoverAlerts + "ScopeNotServed MoreNotServed ScopesUnled LoadingSlow "
-	setAlerts      = failoverAlerts + loadAlerts + "SetNotServed ScopesUnled "
+	setAlerts      = failoverAlerts + loadAlerts + "ShardsNotServed ScopesUnled "
 	jobAlerts      = "JobMissed JobFailed MoreJobProblems "
 	nodeAlerts     = "VoterLost NodeDown NodeNotReady KeepalivesUnanswered RegistrarChanges "
 	registryAlerts = scopeAlerts + setAlerts + jobAlerts + nodeAlerts + "ClusterDown NoRegistrar StoreSilent RenewalsSlow "

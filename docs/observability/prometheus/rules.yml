@@ -250,14 +250,14 @@ groups:
           summary: "The cluster has no registrar"
           description: "No node leads the log, usually because no majority is reachable. Leases expire and nobody is elected."
           runbook: docs/runbooks/alerts.md#leadershipnoregistrar
-      - alert: LeadershipSetNotServed
+      - alert: LeadershipShardsNotServed
         expr: leadership:set_outage_seconds:max > 60
         labels: {severity: critical}
         annotations:
           summary: "Shards of {{ $labels.set }} have not been served for {{ $value | humanizeDuration }}"
           description: "No worker can take them, or they fail to open. Run omnirelay status to see which shards, and why."
           ends_after: 1m
-          runbook: docs/runbooks/alerts.md#leadershipsetnotserved
+          runbook: docs/runbooks/alerts.md#leadershipshardsnotserved
       - alert: LeadershipScopeNotServed
         expr: leadership:scope_outage_seconds:max > 60
         labels: {severity: critical}

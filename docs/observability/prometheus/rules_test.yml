@@ -645,14 +645,14 @@ tests:
       - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="carts", state="vacant"}', values: '0x20 15+15x40'}
     promql_expr_test:
       - eval_time: 4m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples:
-          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipShardsNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
       - eval_time: 8m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples:
-          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
-          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="carts", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipShardsNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipShardsNotServed", alertstate="firing", job="leadership", set="carts", severity="critical"}', value: 1}
 
   - name: an outage does not end because no node is ready
     interval: 15s
@@ -661,11 +661,11 @@ tests:
       - {series: 'mesh_leadership_set_unserved_seconds{job="leadership", instance="a", set="orders", state="vacant"}', values: '0+15x60'}
     promql_expr_test:
       - eval_time: 7m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples:
-          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipShardsNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
       - eval_time: 11m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples: []
 
   - name: before protocol 10, each retry restarts a shard's clock
@@ -682,9 +682,9 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="LeadershipScopesUnled", alertstate="firing", job="leadership", severity="critical"}', value: 1}
       - eval_time: 3m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples:
-          - {labels: 'ALERTS{alertname="LeadershipSetNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipShardsNotServed", alertstate="firing", job="leadership", set="orders", severity="critical"}', value: 1}
 
   - name: a crash loop whose leaders report no failure
     interval: 15s
@@ -736,7 +736,7 @@ tests:
         expr: ALERTS{alertname="LeadershipScopesUnled"}
         exp_samples: []
       - eval_time: 5m
-        expr: ALERTS{alertname="LeadershipSetNotServed"}
+        expr: ALERTS{alertname="LeadershipShardsNotServed"}
         exp_samples: []
 
   - name: problems beyond the limit on series
