@@ -29,9 +29,11 @@ func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 		"no-store":    "NoRegistrar StoreSilent:instance:a StoreSilent:instance:b NodeNotReady",
 		"one-voter":   "VoterLost:peer:a NodeDown:instance:a NodeNotReady",
 		"old-nodes":   "ScopesUnled",
+		"unrelated":   "MoreNotServed StoreSilent:instance:a CAExpiresImminently SplitBrain",
 	}
 	want := map[string]int{
 		"one-set pager": 1, "three pager": 3, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1, "old-nodes pager": 1,
+		"unrelated pager": 4,
 	}
 	var alerts []map[string]any
 	shipped := shippedAlerts(t)

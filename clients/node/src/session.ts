@@ -12,7 +12,7 @@ const connectWithin = 100 // a TLS handshake on a busy machine can outlast the k
 const warmEvery = 5000
 const viewsAmidTakes = 25 // between two long polls, which would otherwise repeat the answer to every take
 
-/** The fields of a resignation or a close that nodes before 0.8 refuse. */
+/** The fields of a resignation or a close that older nodes refuse. */
 export const ofRelease = ['lapsed', 'failed']
 
 /** Renews one session, keeps its lease, and reports its elections. Its calls keep the process alive, and it does not. */

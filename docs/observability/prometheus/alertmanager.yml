@@ -5,9 +5,15 @@ route:
   group_by: [job, set, scope]
   # The alerts of one outage can be one evaluation apart, so keep this above Prometheus's evaluation_interval.
   group_wait: 30s
+  # An alert that joins a group waits this long. With the default of 5m, a short outage could end before it is sent.
+  group_interval: 30s
   routes:
+    # An outage of the registry has a group of its own, so it pages even during another outage.
+    - receiver: pager
+      matchers: ['alertname =~ "Leadership(ClusterDown|NoRegistrar|StoreSilent)"']
     - receiver: pager
       matchers: ['severity = critical']
+      group_by: [job, alertname, set, scope]
 
 receivers:
   - name: pager

@@ -7,6 +7,12 @@ global:
 rule_files:
   - rules.yml
 
+# Uncomment this to send the alerts to an Alertmanager with alertmanager.yml.
+# alerting:
+#   alertmanagers:
+#     - static_configs:
+#         - targets: [localhost:9093]
+
 scrape_configs:
   # Use one job per cluster. The dashboard's "Cluster" variable selects a job.
   - job_name: leadership

@@ -263,7 +263,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.scope }} is not served"
-          description: "It has no eligible candidate, or its leaders keep failing. Run omnirelay mesh leaders explain --scope {{ $labels.scope }} to see why."
+          description: "It has no eligible candidate, or its leaders keep failing. Run omnirelay status to see which, and omnirelay mesh leaders explain --scope {{ $labels.scope }} for its last leader."
           ends_after: 1m
           runbook: docs/runbooks/alerts.md#leadershipscopenotserved
       - alert: LeadershipMoreNotServed
@@ -517,7 +517,6 @@ groups:
           runbook: docs/runbooks/alerts.md#leadershipmembercertificatesexpire
       - alert: LeadershipCallerCertificatesExpire
         expr: leadership:caller_certificates_expiring:max30m > 0
-        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A member or client uses a certificate that expires soon"
