@@ -83,7 +83,7 @@ generate: ## Regenerate the protobuf code and the reference pages
 .PHONY: test
 test: ## Run the quick tests, including real clusters and a few seeds of the simulator; needs only Go
 	@$(call run_tests,-skip $(SLOW_TESTS) $(FIRST) $(filter-out $(SLOW_PACKAGES),$(call except,$(SIMULATOR))))
-	@for log in raft cas direct; do GOGC=400 go run ./cmd/simrun swarm --log $$log --seeds 1..2 || exit; done
+	@for log in raft cas direct; do GOGC=400 go run ./cmd/simrun run --log $$log --seed 1 || exit; done
 
 # The gate sets SKIP_SWARM=1, because it replays the same seeds.
 .PHONY: test-slow

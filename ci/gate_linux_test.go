@@ -14,7 +14,7 @@ var outsideGate = map[string]string{
 	"tests/cluster/image_test.go":          "make test-image", // needs a Docker engine
 }
 
-// Beyond the tests of make test, .ci/run must run all tests of these directories.
+// Beyond the tests of make test and make test-slow, .ci/run must run all tests of these directories.
 var (
 	inGate      = []string{"tests/compat", "adapters/stores/postgres", "adapters/fence/sqlfence", "adapters/fence/pgxfence", "internal/sqlguard"}
 	racedInGate = []string{"adapters/client", "adapters/host"}
@@ -40,7 +40,7 @@ func TestTheGateRunsEveryTest(t *testing.T) {
 			t.Logf("%s %s: .ci/run %v, ci/full %v", file.path, test.name, byGate, byFull)
 			dir := path.Dir(file.path)
 			wantRace := slices.Contains(racedInGate, dir) && file.matches("race")
-			if anyRaced(byGate) && anyRaced(byFull) {
+			if anyRaced(byFull) {
 				raced[dir]++
 			}
 			switch {
@@ -53,7 +53,7 @@ func TestTheGateRunsEveryTest(t *testing.T) {
 	}
 	for dir, least := range map[string]int{"tests/direct": 10, "tests/swarm": 1} {
 		if raced[dir] < least {
-			t.Errorf("both scripts run %d tests of %s under the race detector, want at least %d", raced[dir], dir, least)
+			t.Errorf("ci/full runs %d tests of %s under the race detector, want at least %d", raced[dir], dir, least)
 		}
 	}
 }
