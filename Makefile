@@ -92,8 +92,8 @@ test-slow: ## Run the tests in ci/slow-tests.txt, which make test skips; needs o
 	@$(call run_tests,$(if $(SKIP_SWARM),-skip '^TestSwarm$$') $(SLOW_PACKAGES))
 
 .PHONY: test-large
-test-large: ## Run the tests of the largest registries, which make test skips
-	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped)$$' ./core/registry ./internal/tool/backup
+test-large: ## Run the tests of the largest registries and the longest waits, which make test skips
+	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped|ALostLockIsAnOutageForAnHour)$$' ./core/registry ./internal/tool/backup ./internal/meshrun
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)

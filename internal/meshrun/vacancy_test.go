@@ -92,7 +92,7 @@ func TestALostLockIsAnOutageForAnHour(t *testing.T) {
 	for _, mode := range []string{"cluster", "direct"} {
 		virtual.Run(t, mode, func(t *testing.T) {
 			if mode == "cluster" && testing.Short() {
-				t.Skip("an hour of heartbeats takes seconds")
+				t.Skip("make test-large runs it")
 			}
 			member := membersOf(t, mode)
 			c := member(client.Options{MemberID: "holder"})

@@ -11,7 +11,7 @@ rule_files:
 # alerting:
 #   alertmanagers:
 #     - static_configs:
-#         - targets: [localhost:9093]
+#         - targets: [alertmanager.example:9093]
 
 scrape_configs:
   # Use one job per cluster. The dashboard's "Cluster" variable selects a job.
