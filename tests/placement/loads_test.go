@@ -39,6 +39,20 @@ func oneInEightTakes(d time.Duration) loader {
 	}
 }
 
+// queued runs at most n loads at a time, as a pool of database connections does. The others wait in order of arrival.
+func queued(load loader, n int) loader {
+	pool := make(chan struct{}, n)
+	return func(ctx context.Context, shard int) error {
+		select {
+		case pool <- struct{}{}:
+			defer func() { <-pool }()
+			return load(ctx, shard)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // duringFault returns a loader that is broken from [service.beginFault] to [service.endFault], and quick otherwise.
 func (s *service) duringFault(broken loader) loader {
 	return func(ctx context.Context, shard int) error {

@@ -33,7 +33,7 @@ type situation struct {
 func TestScorecard(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there
-	for _, sit := range slices.Concat(healthy, outages, badReleases) {
+	for _, sit := range slices.Concat(healthy, slowLoads, outages, badReleases) {
 		if testing.Short() && !sit.short {
 			continue
 		}

@@ -21,13 +21,15 @@ const (
 
 // A program describes what a worker runs.
 type program struct {
-	load        loader
-	prepares    bool // it loads in Prepare, and in Gained only if the shard comes unprepared
-	bad         bool // its shards count for the column "bad"
-	openTimeout time.Duration
-	capacity    int
-	weight      uint32
-	zone        string
+	load           loader
+	atOnce         int  // how many loads each worker can run at a time; 0 for any number
+	prepares       bool // it loads in Prepare, and in Gained only if the shard comes unprepared
+	bad            bool // its shards count for the column "bad"
+	openTimeout    time.Duration
+	prepareTimeout time.Duration // ignored by releases that lack the option
+	capacity       int
+	weight         uint32
+	zone           string
 }
 
 // A worker is one process that is written as the manual says.
@@ -49,6 +51,9 @@ func scopeOf(shard int) string { return fmt.Sprintf("shard/%s/%04d", setName, sh
 func (s *service) start(name string, p program) *worker {
 	ctx, terminate := context.WithCancel(s.t.Context())
 	w := &worker{program: p, s: s, name: name, terminate: terminate, exited: make(chan struct{}), held: map[int]bool{}}
+	if p.atOnce > 0 {
+		w.load = queued(p.load, p.atOnce)
+	}
 	o := w.options(fmt.Sprintf("pod-%d:80", len(s.workers)))
 	var c *client.Client
 	c, w.disconnect = s.connect(o)
@@ -74,17 +79,20 @@ func (w *worker) options(address string) client.Options {
 	if w.prepares {
 		o.Prepare = w.prepare
 	}
-	if field := openTimeoutOf(&o); field.IsValid() {
+	if field := optionOf(&o, "PrepareTimeout"); field.IsValid() {
+		field.SetInt(int64(w.prepareTimeout))
+	}
+	if field := optionOf(&o, "OpenTimeout"); field.IsValid() {
 		field.SetInt(int64(w.openTimeout))
 	} else if w.openTimeout > 0 {
-		w.load = withTimeout(w.load, w.openTimeout)
+		w.load = withTimeout(w.load, w.openTimeout) // as the users of release 0.6 do
 	}
 	return o
 }
 
-// openTimeoutOf uses reflection because release 0.6 lacks the field. Its users set a deadline in their own code.
-func openTimeoutOf(o *client.Options) reflect.Value {
-	return reflect.ValueOf(o).Elem().FieldByName("OpenTimeout")
+// optionOf finds an option that earlier releases lack.
+func optionOf(o *client.Options, name string) reflect.Value {
+	return reflect.ValueOf(o).Elem().FieldByName(name)
 }
 
 func withTimeout(load loader, d time.Duration) loader {
