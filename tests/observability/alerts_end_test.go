@@ -191,3 +191,19 @@ func TestOnlyWhatCannotBeRepairedEndsAfterADay(t *testing.T) {
 	}
 	runWritten(t, c)
 }
+
+// A long load is critical only if it continues an outage.
+func TestAnOutageGoesOnWhileTheNextWorkerLoads(t *testing.T) {
+	c := writtenCase{Name: "loads", Interval: "1m"}
+	c.add("_ready", "1x9")
+	for name, series := range map[string]string{
+		"ShardsNotServed": `_set_unserved_seconds set="a",`, "ScopeNotServed": `_scope_unserved_seconds scope="a",`, "MoreNotServed": "_omitted_unserved_seconds ",
+	} {
+		c.add(series+`state="vacant"`, "30 90 0x7")
+		c.add(series+`state="loading"`, "0 0 150 210 0 0 50 110 170")
+		for minute, firing := range []int{0, 1, 1, 1, 0, 0, 0, 0, 0} {
+			c.expect("Leadership"+name, time.Duration(minute)*time.Minute, firing)
+		}
+	}
+	runWritten(t, c)
+}

@@ -20,12 +20,14 @@ var falsehoods = map[string]struct {
 }{
 	"only past failovers": {ruleHeard, silence("ShardsNotServed ScopesUnled")},
 	"unheard voter":       {ruleHeard, silence(nodeAlerts)},
+	"unheard expiry":      {ruleHeard, silence("CallerCertificatesExpire")},
 	"unheard job":         {ruleHeard, silence(jobAlerts)},
 	"healthy status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict.Troubles = nil }},
 	"green outage":        {ruleHeard, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 0 }},
 	"no page":             {ruleNotLater, silence("NoRegistrar")},
 	"late death":          {ruleNotLater, func(d *drill, s *sight) { silence(failoverAlerts)(d, s); s.released = nil }},
 	"only a count":        {ruleNamed, silence("ShardsNotServed")},
+	"flapping alert":      {ruleOnePage, func(_ *drill, s *sight) { s.alerts = s.alerts[:len(s.alerts)*int(s.at/time.Minute%2)] }},
 	"wrong set":           {ruleQuiet, raise(alert{name: "ShardsNotServed", subject: subject{"set", "other"}})},
 	"error at the start":  {ruleQuiet, func(d *drill, _ *sight) { d.errors = []loggedError{{at: d.causes[0].from}} }},
 	"endless alert":       {ruleOver, raise(alert{name: "NoRegistrar"})},
@@ -53,7 +55,7 @@ func TestEachRuleOfDrillsCanBreak(t *testing.T) {
 		d := newDrill(t, drillPlan{mix{ttl: 15 * time.Second}, 30 * time.Second, 10}, r)
 		d.play(r, func() {
 			time.Sleep(time.Minute)
-			for _, name := range []string{"all workers die", "a voter is lost", "the job's timer stops", "the majority is lost"} {
+			for _, name := range []string{"all workers die", "a voter is lost", "a host misses its renewal", "the job's timer stops", "the majority is lost"} {
 				d.drawBlow(r, incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == name })]).strike()
 			}
 		})

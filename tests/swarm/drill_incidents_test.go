@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
@@ -22,6 +23,7 @@ const (
 	aService
 	theJob
 	aLock
+	aCertificate
 	aVoter
 	theRegistry
 )
@@ -68,6 +70,7 @@ var incidents = []incident{
 	{name: "a process dies inside a lock", hits: aLock, raises: scopeAlerts, do: blow.dieInLock, sudden: true},
 	{name: "the registry is down", hits: theRegistry, raises: registryAlerts, do: blow.loseRegistry},
 	{name: "the registry comes and goes", hits: theRegistry, raises: registryAlerts, do: blow.flapRegistry},
+	{name: "a host misses its renewal", hits: aCertificate, raises: "CallerCertificatesExpire", do: blow.missRenewal, needsNodes: true},
 }
 
 // A blow is one occurrence of an incident.
@@ -138,6 +141,8 @@ func (b blow) strike() {
 		good.fatal = make(chan struct{})
 		b.install(b.r, good)
 		b.d.awaitServed(b.app)
+	case aCertificate:
+		time.Sleep(2 * time.Minute) // a node takes a shorter silence for a pause between calls
 	case theJob:
 		b.d.awaitSuccess()
 	case theRegistry:
@@ -221,6 +226,26 @@ func (b blow) dieInLock() {
 	}
 	time.Sleep(b.lasts)
 	lock("teller-1", func(*proc) {})
+}
+
+// missRenewal connects two hosts of one member. Only the later one has a renewed certificate.
+func (b blow) missRenewal() {
+	const member, day = "reporter", 24 * time.Hour
+	ctx, stop := context.WithTimeout(b.d.ctx, b.lasts)
+	defer stop()
+	var hosts sync.WaitGroup
+	for i, left := range []time.Duration{day, 90 * day} {
+		cert := testcluster.Certificate(b.d.cluster.Authority.Issue(transport.Request{
+			Identity: transport.Identity{Kind: transport.KindMember, Name: member}, From: time.Now().Add(left - 90*day), Until: time.Now().Add(left),
+		}))
+		c := b.d.cluster.Connect(numbered(member, i), cert, client.Options{MemberID: member, TTL: b.d.ttl, Clock: &testcluster.Clock{}, Witness: client.NoWitness})
+		hosts.Go(func() {
+			defer c.Close()
+			_ = c.Run(ctx, []client.Scope{{Kind: "report"}}, func(context.Context, client.Token) error { return nil })
+		})
+		time.Sleep(time.Second)
+	}
+	hosts.Wait()
 }
 
 func (b blow) loseNodes(count int) {

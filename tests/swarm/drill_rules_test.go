@@ -15,6 +15,7 @@ const (
 	ruleHeard    rule = "an outage of three minutes raises an alert, fails status and shows on a tile"
 	ruleNotLater rule = "no outage is reported later than in 0.8"
 	ruleNamed    rule = "an alert names each set or other scope that is not served"
+	ruleOnePage  rule = "the critical alert of a set lasts as long as its outage"
 	ruleQuiet    rule = "routine operations raise no warning and log no error"
 	ruleOver     rule = "an alarm ends after its cause, within the window that it states"
 	ruleUnknown  rule = "a figure is unknown exactly when no ready node supplied it"
@@ -100,7 +101,7 @@ func (s *sight) during(from, to time.Duration) bool { return from <= s.at && s.a
 func (d *drill) judge() {
 	for _, s := range d.sights {
 		d.judgeOutages(s)
-		d.judgeVotersAndJobs(s)
+		d.judgeRisksAndJobs(s)
 		d.judgeAllClear(s)
 		d.judgeUnknown(s)
 		for _, a := range s.alerts {
@@ -112,7 +113,25 @@ func (d *drill) judge() {
 			d.judgeDelay(c)
 		}
 	}
+	for _, o := range d.outages {
+		d.judgeOnePage(o)
+	}
 	d.judgeErrors()
+}
+
+// judgeOnePage begins when the outage is old enough to raise the alert by itself.
+func (d *drill) judgeOnePage(o *outage) {
+	paged := false
+	for _, s := range d.sights {
+		if !s.during(o.from+statusSettles+d.ttl, o.to) || d.registryAway(span{o.from, s.at + monitorTimeout}) {
+			continue
+		}
+		pages := slices.Contains(s.alerts, alert{"ShardsNotServed", o.subject, true})
+		if paged && !pages {
+			d.fault(ruleOnePage, s, o.scope, "the outage %v has only the alerts %v", o.span, s.alerts)
+		}
+		paged = pages
+	}
 }
 
 func (d *drill) fault(broken rule, s *sight, about, format string, a ...any) {
@@ -158,7 +177,7 @@ func (d *drill) seriesRunOut(s *sight) bool {
 	return len(scopes) >= d.plan.leaderSeries
 }
 
-func (d *drill) judgeVotersAndJobs(s *sight) {
+func (d *drill) judgeRisksAndJobs(s *sight) {
 	if d.registryAway(span{s.at - heardWithin, s.at + monitorTimeout}) {
 		return
 	}
@@ -167,6 +186,8 @@ func (d *drill) judgeVotersAndJobs(s *sight) {
 		case c.hits == aVoter && s.during(c.from+heardWithin, c.repaired):
 			d.requireAlarm(s, c.what, s.fires("VoterLost NodeDown"))
 			d.requireTile(s, c.what, "Voters missing")
+		case c.hits == aCertificate && s.during(c.from+heardWithin, c.repaired):
+			d.requireAlarm(s, c.what, s.fires("CallerCertificatesExpire"))
 		case c.hits == theJob && s.during(c.from+heardWithin+d.plan.scrapeEvery, c.repaired):
 			d.requireAlarm(s, c.what, s.names(cronJob) || d.plan.leaderSeries == 0 && s.fires("MoreJobProblems"))
 		}

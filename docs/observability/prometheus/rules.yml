@@ -46,15 +46,21 @@ groups:
       # Before protocol 10, a retry restarts a shard's clock. A set that was failing for two minutes therefore counts as 120 s.
       - record: leadership:shards_failing:max
         expr: max by (job, set) (mesh_leadership_set_unserved_shards{state="failing"} and on (job, instance) mesh_leadership_ready == 1)
+      # An outage of over a minute goes on while the next worker loads, so that it does not page again if that load fails.
       - record: leadership:set_outage_seconds:max
         expr: >-
           max by (job, set) (leadership:unserved_seconds:max{set!="", state!="loading"}
+          or leadership:unserved_seconds:max{set!=""} and on (job, set) leadership:set_outage_seconds:max > 60
           or 120 * (min_over_time(leadership:shards_failing:max[2m]) * leadership:shards_failing:max offset 2m > bool 0))
       - record: leadership:omitted_outage_seconds:max
-        expr: max by (job) (leadership:unserved_seconds:max{set="", scope="", state!="loading"})
+        expr: >-
+          max by (job) (leadership:unserved_seconds:max{set="", scope="", state!="loading"}
+          or leadership:unserved_seconds:max{set="", scope=""} and on (job) leadership:omitted_outage_seconds:max > 60)
       # A leader that reports no failure restarts its scope's clock. A minute of unserved samples therefore counts as 61 s.
       - record: leadership:scope_unserved_seconds:max
-        expr: max by (job, scope) (leadership:unserved_seconds:max{scope!="", state!="loading"})
+        expr: >-
+          max by (job, scope) (leadership:unserved_seconds:max{scope!="", state!="loading"}
+          or leadership:unserved_seconds:max{scope!=""} and on (job, scope) leadership:scope_unserved_seconds:max > 60)
       - record: leadership:scope_outage_seconds:max
         expr: >-
           (clamp_min(leadership:scope_unserved_seconds:max > 0, 61) and leadership:scope_unserved_seconds:max offset 1m
