@@ -110,6 +110,8 @@ func (p *printer) scopeState(s *controlpb.Scope) string {
 		return "is being handed over to " + health.Name(s.GetHandOver().GetToMember(), s.GetHandOver().GetToProcess()) + " since " + since
 	case s.GetHandOver() != nil:
 		return "is being handed over since " + since
+	case s.GetFailedAttempts() > 1:
+		return fmt.Sprintf("has failed %d times since %s", s.GetFailedAttempts(), p.stamp(s.GetFailingSince()))
 	case s.GetLedByNode() != nil:
 		return "is led by a node while " + health.Name(s.GetLedByNode().GetWaitingMember(), s.GetLedByNode().GetWaitingProcess()) + " waits"
 	case s.GetAssignment() != nil && !s.GetAssignment().GetMet():

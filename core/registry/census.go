@@ -66,9 +66,8 @@ func (c *Census) Each(visit func(*CensusEntry)) {
 	for _, p := range c.listing.scopes {
 		sc := scope{Scope: p}
 		e = CensusEntry{Scope: p, Leader: sessions[p.Leader], OpeningFor: sc.openingFor(c.diagnosis.wallNs)}
-		if e.Leader == nil && p.Leader != 0 { // an orphan counts as vacant since its leader expired
-			e.Scope = cloneScope(p)
-			e.Scope.Leader, e.Scope.VacantSinceNs = 0, c.listing.leaderOf(p).Ended.GetWallNs()
+		if e.Leader == nil && p.Leader != 0 {
+			e.Scope = vacated(p, c.listing.leaderOf(p))
 		}
 		if e.Leader == nil {
 			if index == nil {

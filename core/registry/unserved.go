@@ -78,6 +78,27 @@ func outageOf(p *logpb.Scope, wallNs int64) (o Outage, unserved bool) {
 	}, true
 }
 
+// Failing returns the outage of a scope whose leaders fail to serve it at wallNs, a time in Unix nanoseconds. It agrees with a [Census].
+func (g *Registry) Failing(scope string, wallNs int64) (o Outage, failing bool) {
+	sc := g.scopes[scope]
+	if sc == nil || sc.cordoned || g.IdleAt(scope, wallNs) {
+		return Outage{}, false
+	}
+	p := sc.Scope
+	if sc.orphaned() {
+		p = vacated(p, sc.leader.Session)
+	}
+	o, _ = outageOf(p, wallNs)
+	return o, o.Failing
+}
+
+// vacated returns an orphan as monitoring sees it: vacant since its leader expired.
+func vacated(orphan *logpb.Scope, leader *logpb.Session) *logpb.Scope {
+	p := cloneScope(orphan)
+	p.Leader, p.VacantSinceNs = 0, leader.Ended.GetWallNs()
+	return p
+}
+
 // longDeadLock reports whether a scope is a lock whose holder died long before wallNs. It counts as idle unless somebody waits.
 func longDeadLock(p *logpb.Scope, wallNs int64) bool {
 	return p.Lock && p.Abandoned && wallNs != unknownWall && time.Duration(wallNs-p.VacantSinceNs) >= deadLockShown

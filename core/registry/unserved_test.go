@@ -23,6 +23,9 @@ func (s *script) wantOutage(id, want string) {
 	if e := s.counted(id); e.Unserved {
 		got = fmt.Sprint(e.Outage.For, " failing=", e.Outage.Failing, " attempts=", e.Outage.Attempts)
 	}
+	if o, _ := s.g.Failing(id, int64(s.wall)); o != s.counted(id).Outage {
+		s.t.Errorf("alone, the outage of %s is %+v, but the census has %q", id, o, got)
+	}
 	if got != want {
 		s.t.Errorf("the outage of %s is %q, want %q", id, got, want)
 	}

@@ -52,6 +52,10 @@ func statesText(s *controlpb.SetStatus) string {
 			parts = append(parts, number(state.n)+" "+state.name)
 		}
 	}
+	// A leader that reports no opens has its shards open from its election, also in a crash loop.
+	if n := s.GetFailing().GetCount(); n > s.GetShards()-s.GetOpen() {
+		parts = append(parts, "but "+number(n)+" failing until a leader lasts a minute")
+	}
 	return strings.Join(parts, ", ")
 }
 

@@ -79,3 +79,10 @@ func TestAClusterWithoutShardsOrJobsIsHealthy(t *testing.T) {
 		t.Errorf("got %+v", v)
 	}
 }
+
+func TestOpenShardsInACrashLoopAreMarked(t *testing.T) {
+	v := wantTroubles(t, parseStatus(t, `sets {name: "a" shards: 16 open: 16 failing {count: 8 examples: "shard/a/0"}}`), "a: 8 of 16 shards are not served")
+	if got := v.Sets[0].Text; got != "16 of 16 shards open, but 8 failing until a leader lasts a minute" {
+		t.Errorf("got the line %q", got)
+	}
+}

@@ -147,6 +147,10 @@ func (s *Server) ListAssignments(ctx context.Context, r *controlpb.ListAssignmen
 			}
 			q := registry.AssignmentQuery{Pattern: r.GetScope(), After: p.after, Limit: p.size + 1, Unmet: r.GetUnmet()}
 			found = g.Assignments(q, time.Now().UnixNano())
+			for i, a := range found {
+				scope, _ := g.Scope(a.Scope)
+				found[i].Led = a.Led && !scope.Orphaned
+			}
 		})
 		if len(found) > p.size {
 			found, next = found[:p.size], &found[p.size-1].Scope

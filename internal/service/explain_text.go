@@ -23,7 +23,7 @@ func (e *explanation) sentences() []string {
 	all := []string{e.whoLed(), e.howItBecameVacant(), e.howLongVacant(), e.whyElected(), e.past.missing}
 	if e.present {
 		all = append(all, e.whyAhead()...)
-		all = append(all, e.notOpen(), e.howLastRunEnded(), e.cordoned(), e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
+		all = append(all, e.notOpen(), e.keepsFailing(), e.howLastRunEnded(), e.cordoned(), e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
 		all = append(all, e.whyNotOthers()...)
 	}
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
@@ -92,7 +92,7 @@ func lossText(r *core.Record) string {
 		text += " after its work had failed"
 	}
 	if silent := time.Duration(r.SilentNs); silent > 0 && core.EventKind(r.Kind) == core.EventExpired {
-		text += fmt.Sprintf(" (it had been silent for %s)", durationText(silent))
+		text += fmt.Sprintf(" (it had been silent for at least %s)", durationText(silent)) // nobody counts while the registry is away
 	}
 	if r.Why != "" {
 		text += fmt.Sprintf(" (reason given: %q)", r.Why)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
@@ -22,6 +24,7 @@ type scopeDetails struct {
 	cordon      *controlpb.ScopeCordon
 	held        bool
 	formerOwner string
+	failing     registry.Outage // zero unless its leaders fail
 }
 
 // detailsOf reads the details of scopes whose vacancies are explained.
@@ -31,6 +34,9 @@ func detailsOf(g *registry.Registry, scopes []registry.ScopeStatus, byNodes *nod
 		d := &all[i]
 		d.cordon, d.held = scopeCordonOf(g, scope.Spec.Id), g.Held(scope.Spec.Id, now)
 		d.formerOwner = g.FormerOwner(scope.Spec.Id)
+		if o, failing := g.Failing(scope.Spec.Id, now); failing {
+			d.failing = o
+		}
 		if scope.Assigned != nil {
 			d.assignment, _ = g.Assignment(scope.Spec.Id, now)
 			d.assignment.Led = scope.Led // not a leader whose expiry is queued
@@ -70,6 +76,9 @@ func scopeProtos(scopes []registry.ScopeStatus, details []scopeDetails) (all []*
 		p, d := wire.ScopeProto(scope), details[i]
 		p.LedByNode, p.Cordon, p.Held = d.ledByNode, d.cordon, d.held
 		p.Opening, p.FormerOwner = scope.Opening, d.formerOwner
+		if o := d.failing; o.Attempts > 0 {
+			p.FailedAttempts, p.FailingSince = o.Attempts, timestamppb.New(time.Unix(0, o.SinceWall))
+		}
 		if d.assignment.Assigned != nil {
 			p.Assignment = assignmentProto(d.assignment)
 		}

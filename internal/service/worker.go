@@ -45,6 +45,18 @@ func addAdmission(p *controlpb.Process, g *registry.Registry, scopes []string) {
 	}
 }
 
+func (e *explanation) keepsFailing() string {
+	o := e.details.failing
+	if o.Attempts < 2 { // the other sentences describe the latest failure
+		return ""
+	}
+	text := fmt.Sprintf("%d attempts in a row to serve it have failed since %s; the leaders' logs have the errors.", o.Attempts, timeText(o.SinceWall))
+	if e.status.Led && !e.status.Opening {
+		text += " It counts as served again once a leader has lasted a minute."
+	}
+	return text
+}
+
 func (e *explanation) notOpen() string {
 	if e.contest.OpenFailed && !e.status.Led {
 		return "The last try to open the shard failed; the log of its previous leader has the error."

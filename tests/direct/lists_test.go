@@ -164,3 +164,33 @@ func (l lists) watchUntilVacant(table fences, revision uint64, queued string) {
 	}
 	l.Errorf("a watcher from revision %d still has %d leaders; it saw the expiry of %s: %v", revision, len(table), queued, expired)
 }
+
+func TestACrashLoopIsListedAndExplained(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		const scope = "billing"
+		reader := f.near(client.Options{})
+		told := func() (uint32, string) {
+			listed, err := controlpb.NewLeadershipRegistryServiceClient(reader).ListScopes(f.Context(), &controlpb.ListScopesRequest{Scope: scope, Linearizable: true})
+			noError(f.T, err)
+			why, err := controlpb.NewLeadershipPlacementServiceClient(reader).ExplainScope(f.Context(), &controlpb.ExplainScopeRequest{Scope: scope})
+			noError(f.T, err)
+			return listed.Scopes[0].FailedAttempts, strings.Join(why.Sentences, " ")
+		}
+		for i := range 4 {
+			leader := f.near(client.Options{})
+			go func() {
+				_ = leader.Run(f.Context(), []client.Scope{{ID: scope}}, func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil })
+			}()
+			if <-time.After(30 * time.Second); i < 3 {
+				leader.crash()
+			}
+		}
+		if attempts, why := told(); attempts != 3 || !strings.Contains(why, "3 attempts in a row") || !strings.Contains(why, "has lasted a minute") {
+			f.Errorf("after three crashes, the scope is listed with %d, and explained as: %s", attempts, why)
+		}
+		<-time.After(time.Minute)
+		if attempts, why := told(); attempts != 0 || strings.Contains(why, "attempts") {
+			f.Errorf("after a steady minute, the scope is listed with %d failures, and explained as: %s", attempts, why)
+		}
+	})
+}

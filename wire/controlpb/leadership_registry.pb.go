@@ -412,7 +412,11 @@ type Scope struct {
 	// True if the leader of a shard has yet to report that it serves it.
 	Opening bool `protobuf:"varint,16,opt,name=opening,proto3" json:"opening,omitempty"`
 	// The live process to which the shard should return. Empty if there is none, or if it leads the shard.
-	FormerOwner   string `protobuf:"bytes,17,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
+	FormerOwner string `protobuf:"bytes,17,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
+	// How many leaders in a row have crashed or failed to open the scope, while it counts as failing. Otherwise 0, as before protocol 10.
+	FailedAttempts uint32 `protobuf:"varint,18,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
+	// When the scope was last served, or first needed. Absent if failed_attempts is 0.
+	FailingSince  *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +568,20 @@ func (x *Scope) GetFormerOwner() string {
 		return x.FormerOwner
 	}
 	return ""
+}
+
+func (x *Scope) GetFailedAttempts() uint32 {
+	if x != nil {
+		return x.FailedAttempts
+	}
+	return 0
+}
+
+func (x *Scope) GetFailingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FailingSince
+	}
+	return nil
 }
 
 // ScopeCordon keeps a scope without a leader.
@@ -3128,7 +3146,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x128\n" +
 	"\x06scopes\x18\x02 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x06scopes\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xf0\x06\n" +
+	"\x05_next\"\xda\a\n" +
 	"\x05Scope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12D\n" +
@@ -3149,7 +3167,9 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x06cordon\x18\x0e \x01(\v2&.omnirelay.mesh.control.v1.ScopeCordonR\x06cordon\x12\x12\n" +
 	"\x04held\x18\x0f \x01(\bR\x04held\x12\x18\n" +
 	"\aopening\x18\x10 \x01(\bR\aopening\x12!\n" +
-	"\fformer_owner\x18\x11 \x01(\tR\vformerOwner\x1a9\n" +
+	"\fformer_owner\x18\x11 \x01(\tR\vformerOwner\x12'\n" +
+	"\x0ffailed_attempts\x18\x12 \x01(\rR\x0efailedAttempts\x12?\n" +
+	"\rfailing_since\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\ffailingSince\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
@@ -3479,60 +3499,61 @@ var file_leadership_registry_proto_depIdxs = []int32{
 	8,  // 9: omnirelay.mesh.control.v1.Scope.assignment:type_name -> omnirelay.mesh.control.v1.Assignment
 	9,  // 10: omnirelay.mesh.control.v1.Scope.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
 	6,  // 11: omnirelay.mesh.control.v1.Scope.cordon:type_name -> omnirelay.mesh.control.v1.ScopeCordon
-	39, // 12: omnirelay.mesh.control.v1.ScopeCordon.since:type_name -> google.protobuf.Timestamp
-	42, // 13: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
-	39, // 14: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
-	39, // 15: omnirelay.mesh.control.v1.Assignment.unmet_since:type_name -> google.protobuf.Timestamp
-	39, // 16: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	42, // 17: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
-	13, // 18: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	36, // 19: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	43, // 20: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	39, // 21: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
-	39, // 22: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
-	18, // 23: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	16, // 24: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
-	39, // 25: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
-	17, // 26: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
-	37, // 27: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	39, // 28: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	39, // 29: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	44, // 30: omnirelay.mesh.control.v1.AuditRecord.run:type_name -> omnirelay.mesh.control.v1.JobRun
-	38, // 31: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 32: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	7,  // 33: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
-	19, // 34: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	42, // 35: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	42, // 36: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	30, // 37: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	42, // 38: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	11, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	14, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	20, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	22, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	24, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	26, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	28, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	31, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	33, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	12, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	15, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	21, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	23, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	25, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	27, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	29, // 58: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	32, // 59: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	34, // 60: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	50, // [50:61] is the sub-list for method output_type
-	39, // [39:50] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	39, // 12: omnirelay.mesh.control.v1.Scope.failing_since:type_name -> google.protobuf.Timestamp
+	39, // 13: omnirelay.mesh.control.v1.ScopeCordon.since:type_name -> google.protobuf.Timestamp
+	42, // 14: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
+	39, // 15: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
+	39, // 16: omnirelay.mesh.control.v1.Assignment.unmet_since:type_name -> google.protobuf.Timestamp
+	39, // 17: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
+	42, // 18: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	13, // 19: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
+	36, // 20: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	43, // 21: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	39, // 22: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
+	39, // 23: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
+	18, // 24: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	16, // 25: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
+	39, // 26: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
+	17, // 27: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
+	37, // 28: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	39, // 29: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	39, // 30: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	44, // 31: omnirelay.mesh.control.v1.AuditRecord.run:type_name -> omnirelay.mesh.control.v1.JobRun
+	38, // 32: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 33: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	7,  // 34: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	19, // 35: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	42, // 36: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	42, // 37: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	30, // 38: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	42, // 39: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	11, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	14, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	20, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	22, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	24, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	26, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	28, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	31, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	33, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	12, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	15, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	21, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	23, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	25, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	27, // 58: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	29, // 59: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	32, // 60: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	34, // 61: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	51, // [51:62] is the sub-list for method output_type
+	40, // [40:51] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }

@@ -34,6 +34,21 @@ func (s *Step) CheckQueries(g *registry.Registry) {
 	q.explanation()
 	q.shards()
 	q.workers()
+	q.failing()
+}
+
+// failing compares what status and explain say about leaders that keep failing.
+func (q queries) failing() {
+	if !slices.ContainsFunc(q.After.Scopes, func(sc *logpb.Scope) bool { return sc.FailedAttempts > 1 }) {
+		return
+	}
+	disagree := 0
+	q.g.Census(q.WallNs).Each(func(e *registry.CensusEntry) {
+		if o, _ := q.g.Failing(e.Scope.Spec.Id, q.WallNs); o != e.Outage {
+			disagree++
+		}
+	})
+	q.answer("the number of scopes for which Failing contradicts the census", disagree, 0)
 }
 
 // answer compares one answer with the truth.
