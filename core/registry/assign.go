@@ -266,11 +266,12 @@ func (f *forecast) readyAssignee(sc *scope) *session {
 		return nil
 	}
 	return f.bestAssignee(sc, func(s *session) bool {
-		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc) || sc.receiver() != s.Id && !f.g.hasRoom(s, sc, f.wallNs, nil)
+		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || !f.g.takesAssigned(s, sc, f.wallNs)
 	}).session
 }
 
-// preparesEnough reports whether an assigned scope must wait until a session has prepared for others.
+// preparesEnough reports whether an assigned scope must wait until a session has prepared for others. From protocol 9 on,
+// package placement decides that for pooled shards.
 func (g *Registry) preparesEnough(s *session, sc *scope) bool {
 	return g.follows(boundedPrepares) && len(s.preparing) >= core.MaxAssignedPrepares && sc.Ask.GetPreparing() != s.Id
 }

@@ -86,9 +86,9 @@ func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall in
 		return ObstacleSettling, max(sc.Assigned.LostNs, best.ResponsiveSinceNs) + int64(returnDelay(sc.Assigned))
 	}
 	if sc.leader != nil && f.readyAssignee(sc) == nil {
-		switch g.heldBack(best, sc, wallNs) {
+		switch g.policy().heldBack(best, sc, wallNs) {
 		case ObstacleFailing: // coordinators of every release take this reason for a failure
-			return ObstacleSettling, wallNs + int64(g.process(best, wallNs).PauseLeft())
+			return ObstacleSettling, wallNs + int64(g.pauseLeft(best, wallNs))
 		case ObstacleStalled:
 			return ObstacleStalled, 0
 		}

@@ -31,7 +31,7 @@ func (g *Registry) Census(wallNs int64) *Census {
 	}
 	for _, p := range c.listing.sessions {
 		s := g.sessions[core.SessionID(p.Id)]
-		c.fitness, c.nextTry = append(c.fitness, g.fitnessOf(s, wallNs)), append(c.nextTry, g.process(s, wallNs).NextTry())
+		c.fitness, c.nextTry = append(c.fitness, g.fitnessOf(s, wallNs)), append(c.nextTry, g.nextTry(s, wallNs))
 	}
 	c.diagnosis = g.newDiagnosis(wallNs, func(s *session) fitness { return c.fitness[findSession(c.listing.sessions, s.Id)] })
 	return c

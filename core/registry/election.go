@@ -312,10 +312,8 @@ func (b *ballot) choose(sc *scope) choice {
 		return choice{}
 	case !b.g.pooled(sc):
 		return b.chooseExcept(sc, nobody)
-	case !b.g.follows(placementPolicy):
-		return b.chooseExcept(sc, b.avoidedFor(sc))
 	}
-	return b.chooseWorker(sc)
+	return b.g.policy().chooseWorker(b, sc)
 }
 
 func (b *ballot) chooseExcept(sc *scope, except exclusion) choice {
@@ -328,7 +326,7 @@ func (b *ballot) chooseExcept(sc *scope, except exclusion) choice {
 		return choice{owner, core.BasisFormerOwner, best.session}
 	}
 	// After an outage most workers are opening their own shards, and the search for a runner-up would pass over each of them.
-	if s := best.session; (b.justResumed(s) || b.g.waitedInQueue(s, sc)) && b.g.isFormerOwner(s, sc) && b.g.onReports(s, sc) {
+	if s := best.session; b.g.policy().regains(s, sc, b.wallNs) && b.g.onReports(s, sc) {
 		return choice{winner: s, basis: core.BasisFormerOwner}
 	}
 	second := b.bestForFailover(slates, sc, func(s *session) bool { return s == best.session || except(s) })
@@ -461,7 +459,7 @@ func (g *Registry) named(to successor, sc *scope) *session {
 			return s
 		}
 	}
-	skipped := g.skipped(sc, func(s *session) bool { return s.MemberId != to.member })
+	skipped := g.policy().skipped(sc, func(s *session) bool { return s.MemberId != to.member })
 	return g.bestOf(to.member, sc, skipped).session
 }
 

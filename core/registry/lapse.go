@@ -28,16 +28,17 @@ func withoutLapse(c *logpb.Command) *logpb.Command {
 // vacateLapsed vacates a scope whose leader has stopped for lack of renewals. A pooled shard returns to that session, unless it was
 // being handed over, or keeps lapsing there. Any other scope is placed as after a resignation. Call edit before.
 func (g *Registry) vacateLapsed(sc *scope, b *ballot) {
+	returns, failed := false, false
 	if g.pooled(sc) {
 		g.editSession(sc.leader)
 		sc.leader.LapsedNs = b.wallNs
+		returns, failed = b.afterLapse(sc)
 	}
-	again := sc.Returned && g.pooled(sc) && b.blamesLapse(sc)
-	if again && sc.Opening && sc.leader.reports(sc) {
+	if failed && sc.leader.reports(sc) {
 		g.countFailure(sc.leader)
 	}
 	sc.countShard(-1) // the leader's counts depend on the former owner
-	if sc.Ask == nil && g.pooled(sc) && !again {
+	if returns {
 		sc.ReturnsTo = sc.Leader
 		g.rememberOwner(sc, core.EventExpired)
 	} else {
@@ -52,11 +53,6 @@ func (g *Registry) vacateLapsed(sc *scope, b *ballot) {
 		sc.Abandoned = false // no work was cut short
 		g.demand.update(sc)
 	}
-}
-
-func (b *ballot) blamesLapse(sc *scope) bool {
-	p := b.g.poolOf(sc, b.wallNs, &b.roster, nobody)
-	return p.BlamesLapse(apart(b.wallNs, sc.VacantSinceNs), !sc.Opening, len(p.roster.silent))
 }
 
 // lapsedLeader returns the session to which a vacant shard returns, or nil if there is none or it cannot take the shard now. Loads

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/crc32"
 	"slices"
-	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -48,30 +47,9 @@ func (g *Registry) formerOwner(sc *scope) *session {
 	return nil
 }
 
-// isFormerOwner reports whether a candidate is a shard's former owner. Before protocol 9, an older session with its name counted too.
-func (g *Registry) isFormerOwner(s *session, sc *scope) bool {
-	return sc.ownedBy(s) && (!g.follows(placementPolicy) || g.formerOwner(sc) == s)
-}
-
 // missesOwner reports whether a vacant shard has a former owner that is not back yet.
 func (g *Registry) missesOwner(sc *scope) bool {
 	return sc.leader == nil && sc.FormerOwner != 0 && g.formerOwner(sc) == nil
-}
-
-// awaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
-// shards like sc. Any other shard that it took now would displace one of those.
-func (g *Registry) awaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
-	return slices.ContainsFunc(g.owners[s.owner], func(earlier *session) bool {
-		if earlier.Id >= s.Id || earlier.shards == 0 || !g.pooled(sc) {
-			return false
-		}
-		_, campaigns := g.candidacy(earlier, sc)
-		return campaigns && g.process(s, wallNs).Succeeds(time.Duration(earlier.TtlNs), !earlier.Noted)
-	})
-}
-
-func (f *forecast) justResumed(s *session) bool {
-	return f.g.process(s, f.wallNs).JustResumed()
 }
 
 // rememberOwner is called when a leadership ends. Call edit before.
@@ -142,7 +120,7 @@ func (f *forecast) ownerInsteadOf(best candidate, sc *scope) *session {
 	if !ok {
 		return nil
 	}
-	if f.weigh(&owner, sc, 0); best.compareWithinSet(&owner) < 0 && !f.justResumed(owner.session) && !f.g.waitedInQueue(owner.session, sc) {
+	if f.weigh(&owner, sc, 0); best.compareWithinSet(&owner) < 0 && !f.g.policy().regains(owner.session, sc, f.wallNs) {
 		return nil
 	}
 	return owner.session
@@ -153,7 +131,7 @@ func (l *leadership) returnsToOwner(f *forecast, failed unfit) (ok bool) {
 	f.weigh(&l.leader, l.scope, -failed.retrying[loadKey{l.scope.leader, l.scope.set}])
 	l.taker, ok = f.ownerAgainst(f.rate(l.leader, l.scope), l.scope)
 	return ok && !l.scope.ownedBy(l.leader.session) && !failed.orLeader(l.scope)(l.taker.session) &&
-		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0 && !failed.overloads(l.taker.session, l.scope)
+		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0 && !f.g.policy().overloads(failed, l.taker.session, l.scope)
 }
 
 // ownersFirst puts the shards first whose former owners are back. The owners take turns, so that their loads rise together.

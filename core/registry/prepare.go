@@ -22,15 +22,10 @@ func (s *scope) passesOver(x *session) bool {
 
 // heir returns the session that a scope would go to; nil: nobody can take it over.
 func (g *Registry) heir(sc *scope, to successor) (s *session) {
-	switch {
-	case to.member != "":
+	if to.member != "" {
 		s = g.named(to, sc)
-	case !g.follows(placementPolicy):
-		s = g.heirV8(sc)
-	case g.canMove(sc):
-		s = g.heirsBallot().bestHeir(sc, sc.noHeir)
-	case !g.state.Forming: // a process of the leader's own member
-		s = g.heirsBallot().bestHeir(sc, func(x *session) bool { return x == sc.leader || x.Noted })
+	} else {
+		s = g.policy().chooseHeir(sc)
 	}
 	if s == sc.leader {
 		return nil
@@ -45,13 +40,6 @@ func (g *Registry) heirsBallot() *ballot {
 		g.heirs = &ballot
 	}
 	return g.heirs
-}
-
-// candidatesChanged discards the ballot for successors, which does not notice a candidate that joins or falls silent.
-func (g *Registry) candidatesChanged() {
-	if g.follows(placementPolicy) {
-		g.heirs = nil
-	}
 }
 
 // prepare has the successor prepare, if it wants to, before the leader is asked.
@@ -72,7 +60,7 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 // await has a session prepare.
 func (g *Registry) await(sc *scope, s *session, ask *logpb.Ask) {
 	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(core.MaxPrepare)
-	g.prepareBegan(s, sc)
+	g.policy().prepareBegan(s, sc)
 	g.plannedFor(sc, s)
 }
 
@@ -87,8 +75,8 @@ func (g *Registry) plannedFor(sc *scope, s *session) {
 
 // prepared asks the leader for the scope, now that its successor is ready, if that may still be elected.
 func (g *Registry) prepared(sc *scope, s *session) {
-	g.prepareSucceeded(s, sc)
-	interrupts := sc.Ask.Reason == core.AskRebalance && g.keepsLoading(sc)
+	g.policy().prepareSucceeded(s, sc)
+	interrupts := sc.Ask.Reason == core.AskRebalance && g.policy().keepsLoading(sc)
 	if _, may := g.candidateFor(s, sc); !may || interrupts || g.entersUnstableZone(sc, sc.Ask, sc.leader, s) {
 		g.unprepared(sc)
 		return

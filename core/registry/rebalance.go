@@ -59,7 +59,7 @@ func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil && !sc.o
 
 // rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
 func (g *Registry) rebalances(sc *scope) bool {
-	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id)) && !g.keepsLoading(sc)
+	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id)) && !g.policy().keepsLoading(sc)
 }
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
@@ -136,7 +136,7 @@ func (f unfit) atLimit(s *session, sc *scope) bool {
 	}
 	key := loadKey{s, sc.set}
 	if _, known := f.limits[key]; !known {
-		f.limits[key] = f.planLimit(s, sc)
+		f.limits[key] = f.g.policy().planLimit(f, s, sc)
 	}
 	return f.shards[key] >= f.limits[key]
 }
@@ -158,7 +158,7 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 			Scope: l.scope.Spec.Id, Fence: l.scope.Fence, ToMember: l.taker.session.MemberId, ToSession: l.taker.session.Id, Reason: core.AskRebalance,
 		})
 	}
-	scopes = f.rescue(scopes, failed, move)
+	scopes = g.policy().rescue(&f, scopes, failed, move)
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
 	wanted, others := g.leaderships(scopes, f, failed)
 	for _, l := range wanted {

@@ -1,8 +1,9 @@
 package registry
 
 import (
+	"time"
+
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -16,7 +17,7 @@ import (
 // vacant because of this rule.
 
 // firstMoves is how many shards move to a process before it has served one.
-const firstMoves = placement.FirstStep
+const firstMoves = 2
 
 // standing ranks the candidates of a shard that needs a leader now. Lower is better.
 type standing int
@@ -41,16 +42,16 @@ func (g *Registry) admit(s *session, sc *scope, wallNs int64) admission {
 	if !g.onReports(s, sc) {
 		return admission{g.step(s, sc, wallNs), ObstacleQueued, proven}
 	}
-	has, p := g.shareOf(s, sc), g.process(s, wallNs)
+	has := g.shareOf(s, sc)
 	a := admission{firstMoves - has.pending(), ObstacleOpening, unproven}
 	switch {
-	case p.Paused():
+	case s.pausedV8(wallNs):
 		a = admission{0, ObstacleFailing, failing}
-	case p.Suspect():
+	case s.suspectV8(wallNs):
 		if a.more -= has.open(); a.more <= 0 {
 			return admission{a.more, ObstacleQueued, unproven}
 		}
-	case p.Retries(), g.hangs(s, sc, wallNs):
+	case s.retriesV8(), g.hangs(s, sc, wallNs):
 	case has.open() > 0, sc.ownedBy(s) && (s.Resumed || s.SlowestOpenNs != 0): // only an outage or a cordon has taken its shards
 		return admission{max(firstMoves, has.open()) - has.pending(), ObstacleOpening, proven}
 	}
@@ -89,7 +90,7 @@ func (g *Registry) unearned(sc *scope, wallNs int64, except exclusion) exclusion
 // just back from an outage leads least, but needs its room for its own shards.
 func (b *ballot) avoidedFor(sc *scope) exclusion {
 	foreign, unearned := b.g.missesOwner(sc), b.unearned(sc)
-	avoided := func(s *session) bool { return foreign && b.justResumed(s) || b.avoided != nil && b.avoided(s) }
+	avoided := func(s *session) bool { return foreign && s.justResumedV8(b.wallNs) || b.avoided != nil && b.avoided(s) }
 	if b.g.canBeLed(sc, unearned.or(unresponsive).or(avoided)) {
 		return unearned.or(avoided)
 	}
@@ -139,10 +140,10 @@ func (g *Registry) heirsAreOnTrial(sc *scope, wallNs int64) bool {
 
 // mayPrepare returns for how many more scopes like sc a session may be asked to prepare now.
 func (g *Registry) mayPrepare(s *session, sc *scope) int {
-	if !g.pooled(sc) {
+	if !g.pooled(sc) || !s.Prepares {
 		return core.MaxLeads
 	}
-	return g.process(s, s.JoinedNs).RoomToPrepare()
+	return max(8, s.shards/4) - len(s.preparing)
 }
 
 func (g *Registry) busy(s *session, sc *scope) bool { return g.mayPrepare(s, sc) <= 0 }
@@ -152,7 +153,7 @@ func (g *Registry) heirsAreBusy(sc *scope, wallNs int64) bool {
 	return g.preparers > 0 && g.canMove(sc) && !g.canMoveExcept(sc, g.noHeirs(sc, wallNs).or(func(x *session) bool { return g.busy(x, sc) }))
 }
 
-func (g *Registry) nextStepV8(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
+func (g policyV8) nextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
 	taken := loads{}
 	for _, m := range plan {
 		s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]
@@ -169,16 +170,16 @@ func (g *Registry) nextStepV8(plan []*logpb.Transfer, n int, wallNs int64) (move
 	return moves
 }
 
-// planLimitV8 returns how many shards like sc one plan may give a reporting session. A healthy worker is planned its whole
+// planLimit returns how many shards like sc one plan may give a reporting session. A healthy worker is planned its whole
 // share, and takes it in steps. A share that waited for a broken one would leave the others uneven.
-func (g *Registry) planLimitV8(s *session, sc *scope, wallNs int64) int {
-	if g.process(s, wallNs).Failing() || g.stalled(s, sc, wallNs) {
-		return g.admit(s, sc, wallNs).more
+func (g policyV8) planLimit(f unfit, s *session, sc *scope) int {
+	if s.retriesV8() || s.pausedV8(f.wallNs) || g.stalled(s, sc, f.wallNs) {
+		return g.admit(s, sc, f.wallNs).more
 	}
 	return core.MaxLeads
 }
 
-func (g *Registry) heldBackV8(s *session, sc *scope, wallNs int64) Obstacle {
+func (g policyV8) heldBack(s *session, sc *scope, wallNs int64) Obstacle {
 	switch a := g.admit(s, sc, wallNs); {
 	case a.more > 0 || !g.onReports(s, sc):
 		return ""
@@ -191,13 +192,16 @@ func (g *Registry) heldBackV8(s *session, sc *scope, wallNs int64) Obstacle {
 
 // step returns how many more scopes like sc may begin to move to a session that reports nothing.
 func (g *Registry) step(s *session, sc *scope, wallNs int64) int {
-	if !g.pooled(sc) {
+	if !g.pooled(sc) || s.shards >= 32 || age(s.Session, wallNs) >= core.Probation || g.isNode(s) {
 		return core.MaxLeads
 	}
-	return g.receiving(s, sc, wallNs).StepByAge()
+	served := len(core.SortedKeysWhere(s.leads, func(led *scope) bool {
+		return led.isShard() && apart(wallNs, led.IssuedWallNs) >= 1500*time.Millisecond
+	}))
+	return served + max(served, firstMoves) - s.shards - g.incoming[s.Id]
 }
 
-func (g *Registry) heirV8(sc *scope) (s *session) {
+func (g policyV8) chooseHeir(sc *scope) (s *session) {
 	if g.canMove(sc) {
 		except := g.noHeirs(sc, g.entry.WallNs)
 		s = g.heirsBallot().best(sc, except).session

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -37,8 +38,8 @@ func (b *ballot) cannotWin(sc *scope) exclusion {
 	return func(s *session) bool { return s == b.displaced || sc.leader != nil && s.Id == sc.ResignedBy }
 }
 
-func (b *ballot) chooseWorker(sc *scope) choice {
-	if s := b.g.lapsedLeader(sc); s != nil {
+func (g currentPolicy) chooseWorker(b *ballot, sc *scope) choice {
+	if s := g.lapsedLeader(sc); s != nil {
 		return choice{winner: s, basis: core.BasisFormerOwner}
 	}
 	p := b.electorate(sc)
@@ -49,20 +50,35 @@ func (b *ballot) chooseWorker(sc *scope) choice {
 	return chosen
 }
 
-// skipped selects the sessions that the election for a scope passes over.
-func (b *ballot) skipped(sc *scope) exclusion {
-	if b.g.byPolicy(sc) {
-		return b.electorate(sc).skips
-	}
-	return b.unearned(sc)
+func (g currentPolicy) leavesToOthers(s *session, sc *scope, wallNs int64) bool {
+	return g.worker(s, sc, wallNs).LeavesToOthers(g.missesOwner(sc))
 }
 
-// skipped selects the sessions that a scope passes over in the current entry, because a better one outside except can take it.
-func (g *Registry) skipped(sc *scope, except exclusion) exclusion {
-	if g.byPolicy(sc) {
+// regains is true only for the newest session with the former owner's name.
+func (g currentPolicy) regains(s *session, sc *scope, wallNs int64) bool {
+	return sc.ownedBy(s) && g.worker(s, sc, wallNs).Regains() && g.formerOwner(sc) == s
+}
+
+// afterLapse reports whether a pooled shard returns to the leader that has released it for a late renewal, and whether its load has failed.
+func (b *ballot) afterLapse(sc *scope) (returns, failed bool) {
+	p := b.g.poolOf(sc, b.wallNs, &b.roster, nobody)
+	return p.AfterLapse(placement.Lapse{
+		Repeated: sc.Returned, SinceFirst: apart(b.wallNs, sc.VacantSinceNs), Open: !sc.Opening, Moving: sc.Ask != nil, Unresponsive: len(p.roster.silent),
+	})
+}
+
+func (g currentPolicy) skippedBy(b *ballot, sc *scope) exclusion {
+	if g.pooled(sc) {
+		return b.electorate(sc).skips
+	}
+	return nobody
+}
+
+func (g currentPolicy) skipped(sc *scope, except exclusion) exclusion {
+	if g.pooled(sc) {
 		return g.poolOf(sc, g.entry.GetWallNs(), &roster{}, except).skips
 	}
-	return g.unearned(sc, g.entry.GetWallNs(), except)
+	return nobody
 }
 
 // dropsSuccessor reports whether a scope that has been released holds an election instead of going to its handover's successor.
@@ -71,15 +87,31 @@ func (g *Registry) dropsSuccessor(s *session, sc *scope, asked *logpb.Ask) bool 
 	case asked.Named:
 		return false
 	case s.Id != asked.ToSession:
-		return g.skipped(sc, nobody)(s)
-	case asked.Preparing == 0 && !asked.Final: // it has prepared for this shard, even if it is now preparing for another
-		return false
-	case !s.Unprepared || !g.byPolicy(sc):
+		return g.policy().skipped(sc, nobody)(s)
+	}
+	return g.policy().dropsHeir(s, sc, asked)
+}
+
+func (g currentPolicy) dropsHeir(s *session, sc *scope, asked *logpb.Ask) bool {
+	if !s.Unprepared || !g.pooled(sc) { // most handovers need no roster
 		return false
 	}
 	p := g.poolOf(sc, g.entry.WallNs, &roster{}, nobody)
-	return p.Drops(p.worker(s))
+	return p.Drops(p.worker(s), asked.Preparing == 0 && !asked.Final)
 }
+
+func (g currentPolicy) chooseHeir(sc *scope) *session {
+	switch {
+	case g.canMove(sc):
+		return g.heirsBallot().bestHeir(sc, sc.noHeir)
+	case !g.state.Forming: // a process of the leader's own member
+		return g.heirsBallot().bestHeir(sc, func(x *session) bool { return x == sc.leader || x.Noted })
+	}
+	return nil
+}
+
+// candidatesChanged discards the ballot for successors, which does not notice the change.
+func (g currentPolicy) candidatesChanged() { g.heirs = nil }
 
 // heirsOf returns the pool of a led shard. The ballot for successors outlasts commands, so it cannot keep a roster.
 func (g *Registry) heirsOf(sc *scope, wallNs int64, except exclusion) *pool {
@@ -90,7 +122,7 @@ func (g *Registry) heirsOf(sc *scope, wallNs int64, except exclusion) *pool {
 
 // bestHeir returns the session outside except that should take a led scope over, or nil.
 func (b *ballot) bestHeir(sc *scope, except exclusion) *session {
-	if !b.g.byPolicy(sc) {
+	if !b.g.pooled(sc) {
 		return b.best(sc, except).session
 	}
 	p := b.g.heirsOf(sc, b.wallNs, except)
@@ -99,41 +131,4 @@ func (b *ballot) bestHeir(sc *scope, except exclusion) *session {
 		return b.best(sc, instead).session
 	}
 	return s
-}
-
-// awaitedHeir returns the successor whose progress could hold up the handover of a scope, or nil.
-func (g *Registry) awaitedHeir(sc *scope, heirs func() *ballot) *session {
-	if g.preparers+g.reporters == 0 || !g.pooled(sc) || !g.canMove(sc) {
-		return nil
-	}
-	return heirs().bestHeir(sc, sc.noHeir)
-}
-
-// drainWaits reports whether a drain leaves a scope alone until a successor has room for it.
-func (g *Registry) drainWaits(sc *scope, wallNs int64, heirs func() *ballot) bool {
-	if g.drainsAtOnce(sc.leader) {
-		return false
-	}
-	if !g.follows(placementPolicy) {
-		return g.heirsAreBusy(sc, wallNs) || g.heirsAreOnTrial(sc, wallNs)
-	}
-	s := g.awaitedHeir(sc, heirs)
-	return s != nil && g.worker(s, sc, wallNs).HoldsUpDrain()
-}
-
-// shutdownWaits is like drainWaits for a process that stops.
-func (g *Registry) shutdownWaits(sc *scope) bool {
-	if !g.follows(placementPolicy) {
-		return g.heirsAreBusy(sc, g.entry.WallNs)
-	}
-	s := g.awaitedHeir(sc, g.heirsBallot)
-	return s != nil && g.worker(s, sc, g.entry.WallNs).HoldsUpShutdown()
-}
-
-// drainsInSteps reports whether a drain must name its successor.
-func (g *Registry) drainsInSteps(s *session, sc *scope, ask *logpb.Ask) bool {
-	if !g.follows(placementPolicy) {
-		return ask.Reason == core.AskDrain && g.admit(s, sc, g.entry.WallNs).standing == untried
-	}
-	return ask.Reason == core.AskDrain && g.pooled(sc) && g.heirsOf(sc, g.entry.WallNs, sc.noHeir).DrainNames(g.worker(s, sc, g.entry.WallNs))
 }

@@ -17,9 +17,6 @@ func (g *Registry) pooled(sc *scope) bool {
 	return sc.isShard() && g.follows(shardsInSteps) && g.demand.named[sc.Spec.Id] == 0
 }
 
-// byPolicy reports whether package placement decides who may take a scope.
-func (g *Registry) byPolicy(sc *scope) bool { return g.follows(placementPolicy) && g.pooled(sc) }
-
 // beginSteps records that a session joins: at its first candidacy for more than one scope. Call editSession before.
 func (g *Registry) beginSteps(s *session, stands []*logpb.Stand) {
 	if g.follows(shardsInSteps) && s.JoinedNs == 0 && slices.ContainsFunc(stands, func(st *logpb.Stand) bool { return st.Selector.GetId() == "" }) {
@@ -86,9 +83,22 @@ func (g *Registry) describeWorker(w *placement.Worker, s *session, sc *scope, wa
 	}
 }
 
+// awaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
+// shards like sc. Any other shard that it took now would displace one of those.
+func (g *Registry) awaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
+	return slices.ContainsFunc(g.owners[s.owner], func(earlier *session) bool {
+		if earlier.Id >= s.Id || earlier.shards == 0 || !g.pooled(sc) {
+			return false
+		}
+		_, campaigns := g.candidacy(earlier, sc)
+		return campaigns && g.process(s, wallNs).Succeeds(time.Duration(earlier.TtlNs), !earlier.Noted)
+	})
+}
+
 // receiving is like worker, and adds what only a move needs, because it is costly to count.
 func (g *Registry) receiving(s *session, sc *scope, wallNs int64) *placement.Worker {
 	w := g.worker(s, sc, wallNs)
+	w.Receives, w.PreparesNow = sc.receiver() == s.Id, sc.Ask.GetPreparing() == s.Id
 	if w.StepsByAge() {
 		w.Served = len(core.SortedKeysWhere(s.leads, func(led *scope) bool {
 			return led.isShard() && apart(wallNs, led.IssuedWallNs) >= placement.ServedAfter

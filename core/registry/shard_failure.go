@@ -33,7 +33,7 @@ func (g *Registry) countFailure(s *session) {
 func (g *Registry) countFailedOpen(sc *scope) (failed bool) {
 	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || unixSeconds(g.entry.WallNs) < sc.Hold.GetReelectBefore()
 	failed = sc.Opening && !asked && sc.leader.reports(sc)
-	if failed && (!sc.OpenFailed || !g.worker(sc.leader, sc, g.entry.WallNs).Excused()) {
+	if failed && g.worker(sc.leader, sc, g.entry.WallNs).Blamed(sc.OpenFailed) {
 		g.setOpenFailed(sc, true)
 		g.countFailure(sc.leader)
 	}
@@ -42,13 +42,11 @@ func (g *Registry) countFailedOpen(sc *scope) (failed bool) {
 
 // countFailedPrepare counts against the first successor of a handover, unless the shard or its leader may be the cause.
 func (g *Registry) countFailedPrepare(sc *scope) {
-	switch s := g.sessions[core.SessionID(sc.Ask.Preparing)]; {
-	case s == nil || !s.reports(sc) || len(sc.Ask.Late) > 0 || sc.leader.Noted:
-	case g.follows(placementPolicy):
-		g.prepareFailed(s)
-	default:
-		g.countFailure(s)
+	s := g.sessions[core.SessionID(sc.Ask.Preparing)]
+	if s == nil || !s.reports(sc) || len(sc.Ask.Late) > 0 || sc.leader.Noted {
+		return
 	}
+	g.policy().prepareFailed(s)
 }
 
 // lineage identifies a process across restarts. A default name ends in a process id, which it leaves out; shorter numbers are

@@ -68,7 +68,7 @@ func (p *pool) Grade(i int, shard *placement.Shard) placement.Grade {
 
 func (p *pool) skips(s *session) bool {
 	if at, listed := slices.BinarySearch(p.roster.ids, s.Id); listed {
-		return p.SkipsGrade(p.Grade(at, &p.Shard))
+		return p.Skips(p.Grade(at, &p.Shard))
 	}
-	return p.Skips(p.worker(s))
+	return p.Skips(p.worker(s).Grade(p.Shard))
 }

@@ -1,6 +1,10 @@
 package registry
 
-import "github.com/omnirelay/leadership/core/internal/placement"
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core/internal/placement"
+)
 
 // This file records how loads and preparations end, from protocol 9 on, and keeps a failed shard vacant until its next try.
 
@@ -28,10 +32,14 @@ func (g *Registry) setOpenFailed(sc *scope, failed bool) {
 	g.countInSet(sc, 1)
 }
 
-// loadFailed is called when a session has given a shard up unopened. A member that backs off paces its own tries. Call edit before.
-func (b *ballot) loadFailed(s *session, sc *scope) {
-	g := b.g
-	if !g.byPolicy(sc) {
+// resumed takes a process for healthy if its earlier session has expired, because nothing is known about it then.
+func (currentPolicy) resumed(s, old *session) { s.HasOpened = old == nil || old.hasOpened() }
+
+func (g currentPolicy) pacesRetries(sc *scope) bool { return g.pooled(sc) }
+
+// loadFailed lets a member that backs off pace its own tries.
+func (g currentPolicy) loadFailed(b *ballot, s *session, sc *scope) {
+	if !g.pooled(sc) {
 		return
 	}
 	g.editSession(s)
@@ -43,15 +51,25 @@ func (b *ballot) loadFailed(s *session, sc *scope) {
 
 // waitsForRetry reports whether a failed shard stays vacant at wallNs.
 func (g *Registry) waitsForRetry(sc *scope, wallNs int64) bool {
-	return sc.AwaitsRetry && g.pooled(sc) && apart(wallNs, sc.VacantSinceNs) < placement.RetryAfter(sc.Retries, g.sets[sc.set].failed)
+	return sc.AwaitsRetry && g.pooled(sc) && !sc.retryDue(g.sets[sc.set], wallNs)
 }
 
-// loadSucceeded is called when a leader reports a shard. If that shard had to wait for a retry, an outage has ended, and the
-// worker's failures were not its own. Call editSession before.
-func (g *Registry) loadSucceeded(sc *scope) {
-	if !g.follows(placementPolicy) {
-		return
-	}
+func (s *scope) retryDue(set setCount, wallNs int64) bool {
+	return apart(wallNs, s.VacantSinceNs) >= placement.RetryAfter(s.Retries, set.failed)
+}
+
+// pauseLeft returns how long no shard moves to a session.
+func (g *Registry) pauseLeft(s *session, wallNs int64) time.Duration {
+	return g.process(s, wallNs).PauseLeft()
+}
+
+// nextTry returns [TroubledWorker.RetryIn].
+func (g *Registry) nextTry(s *session, wallNs int64) time.Duration {
+	return g.process(s, wallNs).NextTry()
+}
+
+// loadSucceeded forgets the worker's failures if the shard had to wait for a retry, because an outage has then ended.
+func (g currentPolicy) loadSucceeded(sc *scope) {
 	s := sc.leader
 	if sc.Retries > 0 && s.OpenFailedNs != 0 && s.Failures > 0 {
 		g.setFailures(s, 0)
@@ -59,23 +77,23 @@ func (g *Registry) loadSucceeded(sc *scope) {
 	s.HasOpened, s.OpenFailedNs, s.Unprepared = true, 0, false
 }
 
-func (g *Registry) prepareBegan(s *session, sc *scope) {
-	if !s.Unprepared && g.byPolicy(sc) && s.reports(sc) {
+func (g currentPolicy) prepareBegan(s *session, sc *scope) {
+	if !s.Unprepared && g.pooled(sc) && s.reports(sc) {
 		g.editSession(s)
 		s.Unprepared = true
 	}
 }
 
-func (g *Registry) prepareSucceeded(s *session, sc *scope) {
-	if (s.Unprepared || s.FailedPrepares > 0) && g.byPolicy(sc) {
+func (g currentPolicy) prepareSucceeded(s *session, sc *scope) {
+	if (s.Unprepared || s.FailedPrepares > 0) && g.pooled(sc) {
 		g.editSession(s)
 		s.Unprepared, s.FailedPrepares, s.PrepareFailedNs = false, 0, 0
 	}
 }
 
 // prepareFailed counts once for the shards of one step, which fail together.
-func (g *Registry) prepareFailed(s *session) {
-	if g.process(s, g.entry.WallNs).PauseLeft() == 0 {
+func (g currentPolicy) prepareFailed(s *session) {
+	if g.pauseLeft(s, g.entry.WallNs) == 0 {
 		g.editSession(s)
 		s.FailedPrepares, s.PrepareFailedNs = min(s.FailedPrepares+1, placement.MaxFailures), g.entry.WallNs
 	}

@@ -27,10 +27,10 @@ func (g *Registry) hangs(s *session, sc *scope, wallNs int64) bool {
 	return g.stalled(s, sc, wallNs-muchSlower*s.SlowestOpenNs)
 }
 
-// rescueV8 plans moves of the shards that stalled workers have beyond their first steps, and returns the other scopes. A worker
+// rescue plans moves of the shards that stalled workers have beyond their first steps, and returns the other scopes. A worker
 // gets those in a cold start, before it is found to hang, or while no healthy one has room.
-func (f *forecast) rescueV8(scopes []*scope, failed unfit, move func(leadership)) []*scope {
-	g, ballot := f.g, f.ballot()
+func (g policyV8) rescue(f *forecast, scopes []*scope, failed unfit, move func(leadership)) []*scope {
+	ballot := f.ballot()
 	return slices.DeleteFunc(scopes, func(sc *scope) bool {
 		late := sc.openingFor(f.wallNs) - core.SlowOpening
 		if late < 0 || !g.pooled(sc) {

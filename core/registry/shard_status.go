@@ -21,7 +21,7 @@ type TroubledWorker struct {
 // TroubledWorkers lists the first n troubled workers at wallNs, a time in Unix nanoseconds. Those with unopened shards come first.
 func (g *Registry) TroubledWorkers(n int, wallNs int64) []TroubledWorker {
 	all := troubledWorkers(g.state.Scopes, g.state.Sessions, wallNs, func(i int) time.Duration {
-		return g.process(g.sessions[core.SessionID(g.state.Sessions[i].Id)], wallNs).NextTry()
+		return g.nextTry(g.sessions[core.SessionID(g.state.Sessions[i].Id)], wallNs)
 	})
 	return all[:min(len(all), n)]
 }

@@ -11,23 +11,19 @@ import (
 
 // waits reports whether a shard stays vacant for now, although s has won its election.
 func (b *ballot) waits(sc *scope, s *session) bool {
-	g := b.g
-	if !g.pooled(sc) || !b.mayWait(sc) {
-		return false
-	}
-	w := g.worker(s, sc, b.wallNs)
-	room, _ := w.Step()
-	if !g.follows(placementPolicy) {
-		room = g.admit(s, sc, b.wallNs).more
-	}
-	return w.LeavesToOthers(g.missesOwner(sc), room)
+	return b.g.pooled(sc) && b.mayWait(sc) && b.g.policy().leavesToOthers(s, sc, b.wallNs)
 }
 
 // mayWait reports whether all responsive candidates of a shard are new, and its deadline has not passed.
 func (b *ballot) mayWait(sc *scope) bool {
-	return !b.handover && !placement.Overdue(sc.waited(b.wallNs)) &&
-		!b.g.canBeLed(sc, func(x *session) bool { return x.Noted || placement.Starting(age(x.Session, b.wallNs), b.g.isNode(x)) })
+	return !b.handover && !sc.overdue(b.wallNs) && !b.g.canBeLed(sc, func(x *session) bool { return x.Noted || b.g.starting(x, b.wallNs) })
 }
+
+func (g *Registry) starting(s *session, wallNs int64) bool {
+	return placement.Starting(age(s.Session, wallNs), g.isNode(s))
+}
+
+func (s *scope) overdue(wallNs int64) bool { return placement.Overdue(s.waited(wallNs)) }
 
 // waited returns for how long a shard has waited for more candidates. It is negative if the clock was set back.
 func (s *scope) waited(wallNs int64) time.Duration {

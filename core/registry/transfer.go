@@ -58,7 +58,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
 	}
-	if c.Reason == core.AskRebalance && g.keepsLoading(sc) {
+	if c.Reason == core.AskRebalance && g.policy().keepsLoading(sc) {
 		return core.Refuse(core.CodeConflict, "shard %q is being opened; rebalance again when it is open", c.Scope)
 	}
 	if g.exceedsFirstStep(c, sc) {
@@ -321,7 +321,7 @@ func (g *Registry) stepDown(sc *scope, reason string, ballot *ballot) {
 	sc.Returned = false
 	g.vacate(sc, core.EventSteppedDown, reason)
 	if failed {
-		ballot.loadFailed(leader, sc)
+		g.policy().loadFailed(ballot, leader, sc)
 	}
 }
 
@@ -349,7 +349,7 @@ func (g *Registry) staysWith(former *session, sc *scope, asked *logpb.Ask, hold 
 	if cancelled {
 		return true
 	}
-	best := ballot.best(sc, ballot.skipped(sc)).session
+	best := ballot.best(sc, g.policy().skippedBy(ballot, sc)).session
 	return best != nil && best.Noted
 }
 

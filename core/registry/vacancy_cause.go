@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/internal/placement"
 )
 
 // This file says why scopes are vacant. It examines the candidates of each slate once, and holds no election.
@@ -60,7 +59,7 @@ func (g *Registry) fitnessOf(s *session, wallNs int64) fitness {
 	f := fitness{
 		full:       len(s.leads) >= g.mostLeads,
 		atCapacity: s.capacity > 0 && g.follows(shardCapacities) && s.shards+g.incoming[s.Id] >= s.capacity,
-		starting:   placement.Starting(age(s.Session, wallNs), g.isNode(s)) && !s.Resumed,
+		starting:   g.starting(s, wallNs) && !s.Resumed,
 	}
 	if s.barred && g.cordonedBy(s) != "" {
 		f.barredFor = VacantCordoned
@@ -171,7 +170,7 @@ func (c contenders) best(sc *scope) (grade, *session) {
 func (d *diagnosis) whyVacant(sc *scope, c contenders, pooled bool, set setCount) Vacancy {
 	v := Vacancy{Wait: d.wait}
 	best, by := c.best(sc)
-	due := best == gradeReady || placement.Overdue(sc.waited(d.wallNs))
+	due := best == gradeReady || sc.overdue(d.wallNs)
 	switch {
 	case sc.cordoned:
 		v.Reason = VacantScopeCordoned
@@ -185,7 +184,7 @@ func (d *diagnosis) whyVacant(sc *scope, c contenders, pooled bool, set setCount
 		v.Reason = VacantUnresponsive
 	case best >= gradeUnresponsive && sc.AwaitsRetry:
 		v.Reason, v.MemberID = VacantRests, c.oldest.MemberId
-		v.Queued = pooled && due && apart(d.wallNs, sc.VacantSinceNs) >= placement.RetryAfter(sc.Retries, set.failed)
+		v.Queued = pooled && due && sc.retryDue(set, d.wallNs)
 	case best >= gradeUnresponsive && pooled:
 		v.Reason, v.Queued = VacantStarting, due
 	case best == gradeAtCapacity:

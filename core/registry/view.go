@@ -85,7 +85,7 @@ func (g *Registry) View(id core.SessionID, position uint64) (v *core.View, known
 		}
 		grant := core.Grant{Token: n.scope.token(), Prepare: n.scope.leader != s, Opening: n.scope.Opening && n.scope.leader == s}
 		// While a cancelled handover may explain a resignation, it does not count as a failure.
-		grant.PacedRetry = grant.Opening && g.byPolicy(n.scope) && n.scope.Hold.GetReelectBefore() == 0
+		grant.PacedRetry = grant.Opening && g.policy().pacesRetries(n.scope) && n.scope.Hold.GetReelectBefore() == 0
 		if n.scope.Ask.GetPreparing() == 0 {
 			grant.Ask = askOf(n.scope.Scope)
 		}

@@ -12,14 +12,14 @@ var kinds = map[rune]func(*Worker){
 	's': func(w *Worker) { w.Open, w.HasOpened, w.SlowestLoad = 8, true, time.Second },                  // serves
 	'l': func(w *Worker) { w.Open, w.Opening, w.OpeningFor = 1, 7, time.Minute },                        // serves, and loads slowly
 	'n': func(*Worker) {},                                                                               // new
-	't': func(w *Worker) { w.Opening, w.OpeningFor = FirstStep, time.Minute },                           // has had its first step
+	't': func(w *Worker) { w.Opening, w.OpeningFor = firstStep, time.Minute },                           // has had its first step
 	'u': func(w *Worker) { w.Unprepared = true },                                                        // has not finished preparing
 	'p': func(w *Worker) { w.FailedPrepares, w.SinceFailedPrepare = MaxFailures, time.Second },          // has just failed to prepare
 	'P': func(w *Worker) { w.FailedPrepares, w.SinceFailedPrepare = MaxFailures, 4*time.Second },        // the same, after the pause
 	'f': func(w *Worker) { w.Failures, w.SinceFailure, w.SinceFailedLoad = 1, 0, 0 },                    // has failed a load
 	'F': func(w *Worker) { w.Open, w.SinceFailedLoad = 8, 0 },                                           // serves, and has failed at a failed shard
 	'd': func(w *Worker) { w.Failures, w.SinceFailure = 3, 15*time.Second },                             // keeps dying
-	'e': func(w *Worker) { w.Open, w.FollowsEarlyDeath, w.Age = FirstStep, true, time.Second },          // follows an early death
+	'e': func(w *Worker) { w.Open, w.FollowsEarlyDeath, w.Age = firstStep, true, time.Second },          // follows an early death
 	'r': func(w *Worker) { w.AwaitsOwn = true },                                                         // has restarted
 	'b': func(w *Worker) { w.Open, w.Prepares, w.Preparing = 16, true, core.MaxAssignedPrepares },       // busy preparing
 	'q': func(w *Worker) { w.Reports, w.Age, w.Shards, w.Open, w.Served = false, time.Second, 4, 4, 3 }, // reports nothing
@@ -64,7 +64,7 @@ func TestWhoMayTakeAShard(t *testing.T) {
 	} {
 		p, got := Pool{Shard: c.shard, Workers: c.pool}, fleet("")
 		for i := range c.pool {
-			if w := c.pool.At(i); !p.Skips(&w) {
+			if w := c.pool.At(i); !p.Skips(w.Grade(c.shard)) {
 				got += c.pool[i : i+1]
 			}
 		}
@@ -79,12 +79,12 @@ func TestRoom(t *testing.T) {
 		room int
 		why  Reason
 	}{
-		"s": {8, Opening}, "n": {2, Opening}, "t": {0, Stalled}, "l": {-5, Stalled}, "p": {0, Failing}, "P": {2, Opening}, "f": {0, Failing},
-		"F": {8, Opening}, "d": {0, Failing}, "e": {0, Queued}, "r": {0, Queued}, "b": {0, Opening}, "q": {2, Queued},
+		"s": {8, ""}, "n": {2, ""}, "t": {0, Stalled}, "l": {-5, Stalled}, "p": {0, Failing}, "P": {2, ""}, "f": {0, Failing},
+		"F": {8, ""}, "d": {0, Failing}, "e": {0, Queued}, "r": {2, Queued}, "b": {16, Opening}, "q": {2, ""},
 	} {
 		w := kind.At(0)
-		if room, why := w.Room(); room != want.room || why != want.why {
-			t.Errorf("%q has room for %d shards (%s), want %v", kind, room, why, want)
+		if room, why := w.step(), w.HeldBack(); room != want.room || why != want.why || w.Admits(Proposed) != (why == "") {
+			t.Errorf("%q has a step of %d shards (%s), want %v", kind, room, why, want)
 		}
 	}
 }

@@ -1,9 +1,3 @@
-// Package placement is the policy for pooled shards: it says which workers may take a shard now, how many, and why not.
-// docs/build/placement.md lists its rules. The registry supplies the facts, and ranks the workers that the policy admits.
-//
-// Durations come from the wall times in the log. That is harmless, because they decide where a shard goes, and not whether it is
-// safe to move it. Registry.Apply calls this package, so a released answer must never change. Protocols 7 and 8 share
-// failure.go, start.go and owner.go.
 package placement
 
 import (
@@ -41,6 +35,14 @@ type Process struct {
 	SinceLapse         time.Duration // since it released a shard for a late renewal
 }
 
+// Age returns the age of a process that joined d ago by the wall clock. A clock that is behind prolongs its steps by at most a second.
+func Age(d time.Duration) time.Duration {
+	if d <= -time.Second {
+		return Never
+	}
+	return max(d, 0)
+}
+
 // Worker is a process as a candidate for one shard.
 type Worker struct {
 	Process
@@ -52,6 +54,8 @@ type Worker struct {
 	AwaitsOwn bool
 	// MayBeRestart means that it may be the restart of the leader that has just died; see [Process.MayRestartAs].
 	MayBeRestart bool
+	// Receives means that the shard is already being handed over to it, and PreparesNow that it is still preparing for that.
+	Receives, PreparesNow bool
 
 	// These count its shards of the same set.
 	Open, Opening, Incoming int
@@ -62,9 +66,35 @@ type Worker struct {
 
 func (w *Worker) pending() int { return w.Opening + w.Incoming }
 
-// OnTrial reports whether the worker has yet to show that it can serve the shard. A former owner that has lost its shards only to
-// an outage or a cordon has shown it.
-func (w *Worker) OnTrial() bool {
-	proven := w.Open > 0 || w.Owner && (w.Resumed || w.SlowestLoad != 0)
-	return w.Reports && (!proven || w.Failing() || w.Suspect())
+// Shard holds the facts about the shard that is being placed.
+type Shard struct {
+	SetSize     int  // the shards of its set
+	Led         bool // its leader keeps it until a successor has prepared
+	CanWait     bool // its leader is drained without a deadline
+	OwnerAbsent bool // it is vacant, and its former owner is not back yet
+	ColdStart   bool // it may still wait for more candidates
+	Failed      bool // a load has failed, and none has succeeded since
+	Retry       bool // it has waited for this try; see [RetryAfter]
+}
+
+// Workers lists the responsive candidates of a shard, in any order. Most questions read only a few of them.
+type Workers interface {
+	Len() int
+	At(i int) Worker
+	// Grade returns the result of [Worker.Grade] for the pool's shard, which is s.
+	Grade(i int, s *Shard) Grade
+	// Able reports whether the registry could give the shard to a worker.
+	Able(i int) bool
+	// Weight is the sum of their weights.
+	Weight() int
+}
+
+// Pool answers questions about one shard at one moment. The facts must not change while it is used.
+type Pool struct {
+	Shard   Shard
+	Workers Workers
+
+	counted, fewOnTrial bool
+	ranked              bool
+	best                rank
 }
