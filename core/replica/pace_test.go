@@ -11,14 +11,21 @@ import (
 
 func TestOnlyABusyClusterRests(t *testing.T) {
 	const ms = time.Millisecond
-	for name, c := range map[string]struct{ idle, commit, apply, rest time.Duration }{
-		"distant":          {100 * ms, 190 * ms, 0, 0},
-		"busy":             {ms, 102 * ms, 0, 200 * ms},
-		"slow to apply":    {ms, 2 * ms, 50 * ms, 100 * ms},
-		"distant and busy": {100 * ms, 300 * ms, 0, 200 * ms},
-		"after a fault":    {ms, 4 * time.Second, 0, maxRest},
+	for name, c := range map[string]struct{ ttl, idle, commit, apply, rest time.Duration }{
+		"distant":          {core.DefaultTTL, 200 * ms, 390 * ms, 0, 0},
+		"keeping up":       {core.DefaultTTL, ms, 102 * ms, 0, 0},
+		"busy":             {core.DefaultTTL, ms, 202 * ms, 0, 200 * ms},
+		"a short lease":    {200 * ms, ms, 102 * ms, 0, 180 * ms},
+		"only long leases": {time.Hour, ms, 202 * ms, 0, 200 * ms},
+		"slow to apply":    {core.DefaultTTL, ms, 2 * ms, 150 * ms, 100 * ms},
+		"distant and busy": {core.DefaultTTL, 100 * ms, 400 * ms, 0, 200 * ms},
+		"after a fault":    {core.DefaultTTL, ms, 4 * time.Second, 0, maxRest},
 	} {
-		r, entry := newBench(t, 1, nil).nodes[1].replica, []*logpb.Command{{CorrelationId: "id"}}
+		b := newBench(t, 1, nil)
+		b.run(2 * time.Second)
+		b.lines(t, "open m ttl="+c.ttl.String())
+		r, entry := b.nodes[1].replica, []*logpb.Command{{CorrelationId: "id"}}
+		r.pacer = pacer{}
 		for shards, took := range []time.Duration{c.idle, c.commit} {
 			r.proposed(entry[0], shards, true)
 			r.env.Now = r.env.Now.Add(took)
