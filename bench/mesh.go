@@ -51,6 +51,7 @@ func (b *bench) runTrigger(s *system, t meshTrigger) (err error) {
 		m.warmUp()
 	}
 	setUp := time.Since(began)
+	m.add("leases lost before the trigger", "leases", float64(m.sample().leasesLost))
 	m.markStart()
 	afterwards := t.pull(m)
 	r := m.watch(b.mesh.patience)

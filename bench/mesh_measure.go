@@ -35,6 +35,9 @@ func (t meshTotals) coresSince(earlier meshTotals) (nodes, clients float64) {
 
 // members returns the processes that should hold leases.
 func (m *meshRun) members() []*meshChild {
+	if m.coordinator == nil {
+		return append([]*meshChild{m.leaders}, m.zones...)
+	}
 	return append([]*meshChild{m.leaders, m.coordinator}, m.zones...)
 }
 
@@ -43,7 +46,10 @@ func (m *meshRun) sample() meshSample {
 	reported := make([]bool, len(members))
 	each(len(members), len(members), func(i int) { reported[i] = members[i].poll() })
 	s := meshSample{at: time.Now(), served: make([]bool, m.shards), calls: m.calls.counts()}
-	s.absent = unrelatedLeaders - m.leaders.status.Leading + 1 - m.coordinator.status.Leading
+	s.absent = unrelatedLeaders - m.leaders.status.Leading
+	if m.coordinator != nil {
+		s.absent += 1 - m.coordinator.status.Leading
+	}
 	for i, c := range members {
 		s.leasesLost += c.status.LeasesLost
 		if !reported[i] {
@@ -83,7 +89,6 @@ func (m *meshRun) watch(within time.Duration) *recovery {
 
 // markStart notes the counters just before a trigger.
 func (m *meshRun) markStart() {
-	m.add("leases lost before the trigger", "leases", float64(m.sample().leasesLost))
 	for _, c := range m.children {
 		c.before = c.status
 	}

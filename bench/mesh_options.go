@@ -32,12 +32,12 @@ type meshOptions struct {
 
 func (o *meshOptions) register(flags *flag.FlagSet) {
 	o.triggers = meshTriggers
-	flags.Func("mesh-workers", "number of workers in the mesh row (default 100; quick: 12)", numberFlag(&o.workers, meshZones, maxMeshWorkers))
-	flags.Func("mesh-shards", "number of shards in the mesh row (default 4096; quick: 256)", numberFlag(&o.shards, meshZones, shards.Max))
+	flags.Func("mesh-workers", "number of workers in the mesh row (default 100; quick: 12) and the fleet row (500; 30)", numberFlag(&o.workers, meshZones, maxMeshWorkers))
+	flags.Func("mesh-shards", "number of shards in the mesh row (default 4096; quick: 256), the fleet row (10000; 1024) and the pooled row", numberFlag(&o.shards, meshZones, shards.Max))
 	flags.Func("mesh-triggers", "triggers of the mesh row, separated by commas: zone, pause, node, cold, greedy (default all)", o.setTriggers)
 	flags.StringVar(&o.program, "mesh-sdk", "", "program from bench/build-with that runs the workers, the coordinator and the router of the mesh row")
 	flags.DurationVar(&o.patience, "mesh-patience", 20*time.Second, "how long the mesh may take to recover from a trigger")
-	flags.StringVar(&o.store, "mesh-store", "", "store of the mesh and pooled rows: postgres or etcd (default: the embedded registry)")
+	flags.StringVar(&o.store, "mesh-store", "", "store of the mesh, fleet and pooled rows: postgres or etcd (default: the embedded registry)")
 	flags.DurationVar(&o.rtt, "mesh-rtt", 0, "round-trip time in those rows: to the store, or else between all hosts, which needs root")
 	flags.BoolVar(&o.trace, "mesh-trace", false, "print the state of the mesh every second")
 	flags.StringVar(&o.logs, "mesh-logs", "", "directory that keeps the logs of the mesh's nodes and clients")

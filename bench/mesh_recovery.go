@@ -30,8 +30,9 @@ func (s meshSample) String() string {
 // recovery decides from samples whether and when a mesh has recovered. The mesh must stay healthy for some time, because
 // a collapsing one can have good moments.
 type recovery struct {
-	began time.Time
-	hold  time.Duration
+	began        time.Time
+	hold         time.Duration
+	withoutCalls bool // nobody calls, so no answer is expected
 
 	// served, answered and healthy are the ends of the last disturbance: of the shards, of those or the calls, and of anything.
 	served, answered, healthy time.Time
@@ -88,7 +89,7 @@ func (r *recovery) observe(s meshSample) {
 
 // recovered reports whether the mesh has been healthy, and has answered calls, for the time hold.
 func (r *recovery) recovered() bool {
-	return !r.disturbed && r.last.at.Sub(r.healthy) >= r.hold && (r.answers > 0 || r.hold == 0)
+	return !r.disturbed && r.last.at.Sub(r.healthy) >= r.hold && (r.answers > 0 || r.hold == 0 || r.withoutCalls)
 }
 
 func (r *recovery) String() string {

@@ -20,6 +20,7 @@ const meshCommand = "mesh-client"
 // These are the roles of a client process.
 const (
 	roleZone        = "zone"
+	roleFleetZone   = "fleet-zone"
 	roleCoordinator = "coordinator"
 	roleLeaders     = "leaders"
 	roleRouter      = "router"
@@ -92,7 +93,7 @@ func playMeshRole(spec string) {
 	}
 	start := map[string]func(){
 		roleZone: r.startZone, roleCoordinator: r.startCoordinator, roleLeaders: r.startLeaders,
-		roleRouter: r.startRouter, roleReaders: r.startReaders,
+		roleRouter: r.startRouter, roleReaders: r.startReaders, roleFleetZone: r.startFleetZone,
 	}
 	start[r.Role]()
 	must(http.ListenAndServe(r.Control, mux))

@@ -26,27 +26,37 @@ type meshRun struct {
 
 	children             []*meshChild
 	zones                []*meshChild // those that are alive
-	leaders, coordinator *meshChild
-	before               meshTotals // at the trigger
+	leaders, coordinator *meshChild   // the fleet row has no coordinator
+	before               meshTotals   // at the trigger
 }
 
 // startMesh starts the nodes, the guard and the unrelated leaders. The zones and the coordinator wait for their first order.
 func (b *bench) startMesh(s *system, trigger string) *meshRun {
-	m := &meshRun{b: b, system: s.name, trigger: trigger, calls: newMeshCalls()}
-	m.workers, m.shards = b.meshSize()
+	workers, shards := b.meshSize()
+	m := b.startMeshBase(s, trigger, workers, shards)
+	m.coordinator = m.startChild("coordinator", m.sdk(), meshSpec{Role: roleCoordinator, TLS: m.member("coordinator")})
+	m.startZones(roleZone)
+	b.cleanup = append(b.cleanup, m.calls.stop)
+	return m
+}
+
+// startMeshBase starts everything but the sharded service.
+func (b *bench) startMeshBase(s *system, trigger string, workers, shards int) *meshRun {
+	m := &meshRun{b: b, system: s.name, trigger: trigger, workers: workers, shards: shards, calls: newMeshCalls()}
 	m.cluster = b.startMeshNodes(s, onlyGrants)
 	b.cleanup = append(b.cleanup, m.keepLogs)
 	m.startGuard()
 	m.service = m.member(meshService)
 	m.leaders = m.startChild("leaders", value(os.Executable()), meshSpec{Role: roleLeaders, TLS: m.member("unrelated")})
-	m.coordinator = m.startChild("coordinator", m.sdk(), meshSpec{Role: roleCoordinator, TLS: m.member("coordinator")})
+	await("the unrelated leaders", func() bool { return m.leaders.poll() && m.leaders.status.Leading == unrelatedLeaders })
+	return m
+}
+
+func (m *meshRun) startZones(role string) {
 	for zone := range meshZones {
-		spec := meshSpec{Role: roleZone, TLS: m.service, Workers: (m.workers + meshZones - 1 - zone) / meshZones}
+		spec := meshSpec{Role: role, TLS: m.service, Workers: (m.workers + meshZones - 1 - zone) / meshZones}
 		m.zones = append(m.zones, m.startChild(fmt.Sprint("zone-", zone), m.sdk(), spec))
 	}
-	await("the unrelated leaders", func() bool { return m.leaders.poll() && m.leaders.status.Leading == unrelatedLeaders })
-	b.cleanup = append(b.cleanup, m.calls.stop)
-	return m
 }
 
 // sdk returns the program that runs the clients of the sharded service.

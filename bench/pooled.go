@@ -10,8 +10,11 @@ import (
 
 // pooled kills the leader of some pooled shards. The entry that ends its session elects one batch, and the others are queued.
 func pooled(b *bench) {
-	systems := b.meshSystems()
-	for _, shards := range []int{core.ShardBatch, b.size(core.MaxLeads, 4096)} {
+	systems, sizes := b.meshSystems(), []int{core.ShardBatch, b.size(core.MaxLeads, 4096)}
+	if b.mesh.shards > 0 {
+		sizes = []int{b.mesh.shards}
+	}
+	for _, shards := range sizes {
 		for _, s := range slices.Repeat(systems, b.times(3, 1)) {
 			b.pooledDeath(s, shards)
 			b.cleanUp()
@@ -48,6 +51,7 @@ func (b *bench) pooledDeath(s *system, shards int) {
 	}
 	inTime, _ := slices.BinarySearch(gaps, core.DefaultMaxElectionWindow)
 	add(figure{What: "until the first re-election", Unit: "ms"}, ms(gaps[0]))
+	add(figure{What: "until the last re-election", Unit: "ms"}, ms(gaps[shards-1]))
 	add(figure{What: "from the first re-election to the last", Unit: "ms"}, ms(gaps[shards-1]-gaps[0]))
 	add(figure{What: "led again within 5 s", Unit: "shards", Higher: true}, float64(inTime))
 	add(figure{What: "healthy leaders deposed", Unit: "%"}, beside.deposed()...)
