@@ -208,7 +208,7 @@ func TestRoutersShareEncodingsAndAnIdleOneDoesNotWait(t *testing.T) {
 			n.Declare(shard(5 + i))
 			time.Sleep(time.Millisecond)
 		}
-		if routers[0].catchUp(t); routers[0].updates > 40 {
+		if routers[0].catchUp(t); routers[0].updates > 32 {
 			t.Errorf("1,000 entries in a second took %d updates", routers[0].updates)
 		}
 	})
