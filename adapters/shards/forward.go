@@ -2,9 +2,13 @@ package shards
 
 import (
 	"errors"
+	"maps"
+	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/route"
@@ -22,17 +26,30 @@ var ingressHeaders = []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Prot
 
 // forward passes a request on to its shard's owner.
 func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
+	// The proxy would add the owner's headers to those of this process's middleware, and discard the latter after a 1xx response.
+	local := w.Header().Clone()
+	clear(w.Header())
+	compresses := local.Get("Content-Encoding") != "" // whatever is written to w, so the body must arrive plain
 	proxy := httputil.ReverseProxy{
 		Transport: to,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL, p.Out.Trailer = requestedURL(r), r.Trailer // the trailer's values arrive after the body
 			describeCaller(p)
 			p.Out.Header.Set(hopHeader, plainHop)
-			if r.Header.Get("Accept-Encoding") == "" {
+			if compresses || r.Header.Get("Accept-Encoding") == "" {
+				p.Out.Header.Del("Accept-Encoding")
 				p.Out.Header.Set(hopHeader, encodingHop)
 			}
 		},
+		ModifyResponse: func(answer *http.Response) error {
+			maps.Copy(w.Header(), notReplaced(local, answer.Header))
+			if compresses {
+				answer.Header.Del("Content-Length")
+			}
+			return nil
+		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			maps.Copy(w.Header(), local)
 			code := http.StatusBadGateway
 			if errors.Is(err, route.ErrCordoned) {
 				code = http.StatusServiceUnavailable
@@ -41,6 +58,29 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 		},
 	}
 	proxy.ServeHTTP(w, r)
+}
+
+// notReplaced returns the response headers of this process's middleware that the owner's headers neither repeat nor replace.
+func notReplaced(local, owners http.Header) http.Header {
+	kept := http.Header{}
+	for name, values := range local {
+		kept[name] = slices.DeleteFunc(slices.Clone(values), func(ours string) bool {
+			return slices.ContainsFunc(owners.Values(name), func(theirs string) bool { return replaces(name, theirs, ours) })
+		})
+	}
+	return kept
+}
+
+// replaces reports whether one value of a response header makes another unnecessary.
+func replaces(header, value, other string) bool {
+	switch http.CanonicalHeaderKey(header) {
+	case "Set-Cookie":
+		name, _, _ := strings.Cut(value, "=")
+		return strings.HasPrefix(other, name+"=")
+	case "Vary", "Link", "Via", "Server-Timing", "Access-Control-Expose-Headers": // each layer adds to these lists
+		return value == other
+	}
+	return true
 }
 
 // requestedURL returns the URL as it was before [http.StripPrefix] and the like, which the owner runs too.
@@ -64,11 +104,23 @@ func fitsRequestLine(path string) bool {
 
 // describeCaller keeps what an ingress said about a request, and appends the caller's address to X-Forwarded-For.
 func describeCaller(p *httputil.ProxyRequest) {
-	p.Out.Header["X-Forwarded-For"] = p.In.Header["X-Forwarded-For"]
-	p.SetXForwarded()
+	callers := append(slices.Clone(p.In.Header["X-Forwarded-For"]), hostOf(p.In.RemoteAddr))
+	p.Out.Header.Set("X-Forwarded-For", strings.Join(callers, ", "))
 	for _, name := range ingressHeaders {
 		p.Out.Header[name] = p.In.Header[name]
 	}
+}
+
+// hostOf accepts an address whose port middleware has removed. A caller on a Unix socket has no address, but still needs an
+// entry, or it could choose the last one itself.
+func hostOf(remoteAddr string) string {
+	if host, _, err := net.SplitHostPort(remoteAddr); err == nil {
+		return host
+	}
+	if ip, err := netip.ParseAddr(strings.Trim(remoteAddr, "[] ")); err == nil {
+		return ip.String()
+	}
+	return "unknown"
 }
 
 // asFirstReceived returns r without the headers that only served its hop between workers.

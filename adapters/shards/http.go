@@ -28,6 +28,9 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // caller's address to X-Forwarded-For. Any caller can send X-Forwarded-Host, X-Forwarded-Proto and Forwarded, so trust them only
 // behind an ingress that sets them.
 //
+// Middleware around the handler runs in both processes. A response header of the owner replaces the one that the forwarding
+// process had set, except that cookies of other names and further values of lists such as Vary are kept.
+//
 // If key reads the body, it must put an unread copy back.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
