@@ -155,7 +155,7 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 	if method == controlpb.LeadershipControlService_Subscribe_FullMethodName {
 		pool = c.bulkConns
 	}
-	conn, err := pool.use(address)
+	conn, release, err := pool.useForStream(address)
 	if err != nil {
 		return nil, err
 	}
@@ -165,10 +165,10 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 			c.failed(conn, err)
 			c.calls.refused(address, err)
 		}
-		conn.release()
+		release()
 		return nil, err
 	}
-	context.AfterFunc(stream.Context(), conn.release)
+	context.AfterFunc(stream.Context(), release)
 	return pooledStream{stream, c, conn}, nil
 }
 

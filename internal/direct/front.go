@@ -18,7 +18,10 @@ import (
 )
 
 // limits only stop a runaway loop, because the process is its own only caller.
-var limits = access.Limits{RequestsPerSecond: 100_000, Burst: 10_000, StreamsPerCaller: 1024, SessionsPerMember: core.MaxDirectSessions}
+var limits = access.Limits{RequestsPerSecond: 100_000, Burst: 10_000, StreamsPerCaller: 2 * maxEventStreams, SessionsPerMember: core.MaxDirectSessions}
+
+// maxEventStreams limits the watches and routing tables of one process. A node's default for one caller is the same.
+const maxEventStreams = 2048
 
 // front is the public API of a copy.
 type front struct {
@@ -39,6 +42,7 @@ func (c *Copy) newFront(o Options) (*front, error) {
 		Source: source{c.host, c, o.Member.TTL},
 		Attach: func(deliver func(core.ReplicaMessage)) (service.Attachment, error) { return c.host.Attach(deliver) },
 		Gate:   access.Gate{Limiter: limiter}, Cluster: store.DirectCluster, NodeID: o.Store, Store: o.Store, Epsilon: o.Member.ClockDrift,
+		MaxStreams:        maxEventStreams,
 		Clock:             c.clock,
 		SessionsPerMember: core.MaxSessions, // the replica enforces the limit of direct mode
 		Audit:             lazyTrail{trail, sync.OnceFunc(func() { c.running.Go(func() { trail.Run(c.life) }) })},

@@ -31,7 +31,10 @@ func (s *Server) takePlace(caller access.Caller, r *Subscriber) error {
 	}
 	s.o.Metrics.StreamRefused(r.API)
 	s.o.Gate.Limiter.Refused("streams.max", caller)
-	return Later(core.CodeOverloaded, 5*time.Second, "this node already has %d open streams; connect to another node, or retry", open)
+	if s.o.Cluster == core.DirectCluster {
+		return Later(core.CodeOverloaded, 5*time.Second, "this process already has %d open streams, the limit of direct mode; close unused watches and sets of shards", open)
+	}
+	return Later(core.CodeOverloaded, 5*time.Second, "this node already has %d open streams (streams.max); connect to another node, or retry", open)
 }
 
 // places counts the event streams of one API.
