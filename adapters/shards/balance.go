@@ -39,7 +39,11 @@ const (
 // A shard returns to its [Shard.FormerOwner] if the loads stay even. A worker gets more shards only after it has opened the
 // previous ones, and none beyond its capacity or while the cluster holds it back. It gets none while it
 // is busier than the median worker and its calls take over twice as long, because its callers may be waiting for it. If it fails
-// to take shards, it keeps one assignment, which the cluster retries less and less often, and gets no others meanwhile.
+// to take shards, it keeps one assignment, which the cluster retries less and less often, and gets no others meanwhile. After a
+// failed Prepare, that assignment changes to another shard.
+//
+// Balance does not move a shard that is being prepared or opened. A slow worker keeps its share and its queued moves while it is
+// [Process.OnTime].
 func Balance(l Loads) map[int]string {
 	wanted := place(l)
 	plan := map[int]string{}
@@ -59,6 +63,7 @@ func place(l Loads) map[int]string {
 		return nil
 	}
 	band := max(tolerance*mean, noise*math.Sqrt(mean))
+	tryOtherShards(l, workers, band, wanted)
 	tryUnproven(l, workers, band)
 	returnToOwners(l, workers, band/2)
 	for limit := band; improve(workers, limit, band/2); {
@@ -67,8 +72,8 @@ func place(l Loads) map[int]string {
 	for _, w := range workers {
 		for _, s := range w.shards {
 			switch now := l.Shards[s.number]; {
-			case w.failing && now.Opening && now.assignee() != w.name: // a new assignment would be retried at short intervals again
-			case w.opening: // the moves to it wait for a later plan
+			case s.loading && now.assignee() != now.Worker: // the cluster has begun this load, and may still find a quicker worker
+			case s.loading, s.waits:
 				wanted[s.number] = now.Worker
 			default:
 				wanted[s.number] = w.name
@@ -93,8 +98,10 @@ type bin struct {
 	load     float64
 	shards   []item // those that may move, by rising load
 	room     int    // how many shards it can be given
-	opening  bool
+	waits    bool   // it must first open other shards, so further moves to it only reserve its share
+	onTime   bool
 	failing  bool
+	retry    item // the failed shard that stays assigned to it, if any
 	unproven bool
 	heldBack string // why the cluster holds it back, if it does
 }
@@ -102,15 +109,33 @@ type bin struct {
 func (b *bin) level() float64 { return b.load / b.weight }
 
 // stepIsFull reports whether the cluster holds a worker back only from further shards.
-func (b *bin) stepIsFull() bool { return b.heldBack == "opening" || b.heldBack == "queued" }
+func (b *bin) stepIsFull() bool {
+	return b.heldBack == "opening" || b.heldBack == "queued" || b.isLoading()
+}
+
+// isLoading reports whether the cluster holds a worker back only until it has finished loads that do not seem to hang.
+func (b *bin) isLoading() bool {
+	return b.onTime && (b.heldBack == "opening" || b.heldBack == "stalled")
+}
 
 // gap is twice the load that must move to another worker to bring both to the same level.
 func (b *bin) gap(to *bin) float64 { return 2 * (b.level() - to.level()) / (1/b.weight + 1/to.weight) }
 
 // item is a shard that has load.
 type item struct {
-	number int
-	load   float64
+	number          int
+	load            float64
+	failedPrepares  int
+	queued, loading bool // its move has not begun; it is being prepared or opened
+	waits           bool // its move is left to a later plan
+}
+
+// cost orders shards by what moving them would waste.
+func (s item) cost() int {
+	if s.queued {
+		return -1
+	}
+	return s.failedPrepares
 }
 
 func compareItems(a, b item) int {
@@ -129,10 +154,11 @@ func emptyBins(l Loads) (workers []*bin, byName map[string]*bin) {
 	slow := slowAmong(l.Processes)
 	for _, p := range l.Processes {
 		if w := byName[p.Name]; w != nil {
-			if w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room); slow(p) || p.HeldBack != "" {
+			w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room)
+			w.heldBack, w.unproven, w.onTime = p.HeldBack, p.Unproven, p.OnTime
+			if w.waits = w.isLoading(); slow(p) || p.HeldBack != "" && !w.waits {
 				w.room = 0
 			}
-			w.heldBack, w.unproven = p.HeldBack, p.Unproven
 		}
 	}
 	sum := 0.0
@@ -163,23 +189,21 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 	workers, byName := emptyBins(l)
 	items := make([]item, len(l.Shards))
 	for number, s := range l.Shards {
-		items[number] = item{number, s.Load}
+		items[number] = item{number: number, load: s.Load, failedPrepares: s.FailedPrepares, queued: s.Queued, loading: s.Opening && !s.Queued}
 	}
 	slices.SortFunc(items, compareItems)
 	for _, it := range items {
 		s := l.Shards[it.number]
 		w, failed := byName[s.Worker], byName[s.Assignee]
 		if w != nil {
-			w.load, w.room, w.opening = w.load+s.Load, w.room-1, w.opening || s.Opening
+			w.load, w.room, w.waits = w.load+s.Load, w.room-1, w.waits || s.Opening
 			mean += s.Load / float64(len(workers))
 		}
 		switch {
 		case s.Held:
 		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
-			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
-		case w != nil && w.stepIsFull() && s.Opening && s.assignee() == s.Worker: // clearing it would cancel a healthy handover
-			kept[it.number] = s.Worker
-		case w == nil, w.heldBack != "" && s.Opening: // the cluster knows best what to do about a shard that is not being opened
+			kept[it.number], failed.retry, failed.failing, failed.room = s.Assignee, it, true, 0
+		case w == nil, w.heldBack != "" && !w.stepIsFull() && s.Opening: // the cluster knows best what to do about a shard that is not being opened
 		case s.Load > 0:
 			w.shards = append(w.shards, it)
 		case s.assignee() == s.Worker: // a new coordinator may not know the load yet
@@ -221,27 +245,33 @@ func improve(workers []*bin, limit, margin float64) bool {
 	return false
 }
 
-// shed moves the one shard that brings two workers closest together, if that leaves them closer by a margin.
+// shed moves one shard, if that leaves two workers closer by a margin. Of the cheapest, it takes the one that brings them closest.
 func (b *bin) shed(to *bin, margin float64) bool {
 	gap := b.gap(to)
 	fitting, _ := slices.BinarySearchFunc(b.shards, item{load: gap - margin}, compareItems)
-	if fitting == 0 {
-		return false
+	var best *item
+	for i := range fitting {
+		s := &b.shards[i]
+		if !s.loading && (best == nil || s.cost() < best.cost() || s.cost() == best.cost() && math.Abs(s.load-gap/2) < math.Abs(best.load-gap/2)) {
+			best = s
+		}
 	}
-	b.give(to, slices.MinFunc(b.shards[:fitting], func(x, y item) int { return cmp.Compare(math.Abs(x.load-gap/2), math.Abs(y.load-gap/2)) }))
-	return true
+	if best != nil {
+		b.give(to, *best)
+	}
+	return best != nil
 }
 
 // exchange trades a worker's smallest shard, which is too large to shed, for smaller shards of another worker.
 func (b *bin) exchange(with *bin, margin float64) bool {
-	if b.opening || with.opening || with.room <= 0 { // half of an exchange would do harm
+	if b.waits || with.waits || with.room <= 0 || b.shards[0].loading || b.shards[0].failedPrepares > 0 { // half of an exchange would do harm
 		return false
 	}
 	gap, given := b.gap(with), b.shards[0]
 	net := given.load
 	var taken []item
 	for _, s := range slices.Backward(with.shards) {
-		if net >= gap-margin && net-s.load > margin {
+		if net >= gap-margin && net-s.load > margin && !s.loading && s.failedPrepares == 0 {
 			taken, net = append(taken, s), net-s.load
 		}
 	}
@@ -258,6 +288,7 @@ func (b *bin) exchange(with *bin, margin float64) bool {
 func (b *bin) give(to *bin, s item) {
 	i, _ := slices.BinarySearchFunc(b.shards, s, compareItems)
 	j, _ := slices.BinarySearchFunc(to.shards, s, compareItems)
+	s.waits = to.waits
 	b.shards, b.load = slices.Delete(b.shards, i, i+1), b.load-s.load
 	to.shards, to.load = slices.Insert(to.shards, j, s), to.load+s.load
 	to.room--

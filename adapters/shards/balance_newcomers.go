@@ -15,26 +15,46 @@ func tryUnproven(l Loads, workers []*bin, band float64) {
 			continue
 		}
 		for range min(firstStep, to.room) {
-			if from, s := smallestFor(to, l, workers, band); from != nil && !to.opening {
+			if from, s := smallestFor(to, l, workers, band); from != nil && !to.waits {
 				from.give(to, s)
 			}
 		}
-		to.room = 0
+		if to.waits = true; !to.onTime {
+			to.room = 0
+		}
+	}
+}
+
+// tryOtherShards replaces a failing worker's one assignment if that could not be prepared, because the shard may be the cause.
+func tryOtherShards(l Loads, workers []*bin, band float64, wanted map[int]string) {
+	for _, to := range workers {
+		if to.retry.failedPrepares == 0 {
+			continue
+		}
+		if from, s := smallestFor(to, l, workers, band); from != nil && !s.loading && !to.waits && s.failedPrepares < to.retry.failedPrepares {
+			from.shards = slices.DeleteFunc(from.shards, func(other item) bool { return other.number == s.number })
+			wanted[to.retry.number], wanted[s.number] = l.Shards[to.retry.number].Worker, to.name
+		}
 	}
 }
 
 // smallestFor returns a worker's smallest former shard, or else the smallest shard of the workers that are over band above it.
+// Shards that could not be prepared come last.
 func smallestFor(to *bin, l Loads, workers []*bin, band float64) (giver *bin, best item) {
-	foreign := func(s item) int {
-		if l.Shards[s.number].FormerOwner == to.name {
-			return 0
+	const own, ownButLoading, foreign = 0, 1, 2
+	rank := func(s item) int {
+		switch {
+		case l.Shards[s.number].FormerOwner != to.name:
+			return foreign
+		case s.loading:
+			return ownButLoading
 		}
-		return 1
+		return own
 	}
 	for _, from := range workers {
 		for _, s := range from.shards {
-			due := !from.unproven && len(from.shards) > 1 && (foreign(s) == 0 || from.level()-to.level() > band)
-			if due && (giver == nil || cmp.Or(foreign(s)-foreign(best), compareItems(s, best)) < 0) {
+			due := !from.unproven && len(from.shards) > 1 && (rank(s) != foreign || !s.loading && from.level()-to.level() > band)
+			if due && (giver == nil || cmp.Or(s.failedPrepares-best.failedPrepares, rank(s)-rank(best), compareItems(s, best)) < 0) {
 				giver, best = from, s
 			}
 		}
@@ -51,7 +71,7 @@ func returnToOwners(l Loads, workers []*bin, limit float64) {
 	for _, from := range workers {
 		for _, s := range slices.Clone(from.shards) {
 			to := byName[l.Shards[s.number].FormerOwner]
-			if to != nil && to != from && to.room > 0 && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
+			if to != nil && to != from && to.room > 0 && s.failedPrepares == 0 && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
 				from.give(to, s)
 			}
 		}

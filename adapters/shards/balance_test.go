@@ -146,6 +146,12 @@ func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
 		"moves that fill a step":        {append(four, moving(9), moving(1)), heldBack("opening"), nil},
 		"moves to a young worker":       {append(four, moving(9), moving(1)), heldBack("queued"), nil},
 		"a move to a stalled worker":    {append(four, moving(1)), heldBack("stalled"), map[int]string{4: ""}},
+		"a move to a slow worker":       {append(four, moving(1)), Process{Process: client.Process{HeldBack: "stalled"}, OnTime: true}, nil},
+		"a load at the busier worker":   {[]Shard{{Worker: "a", Load: 99, Assignee: "a", Opening: true}, on("a", 99)}, Process{}, map[int]string{1: "b"}},
+		"a queued move":                 {[]Shard{on("a", 99), {Worker: "a", Load: 99, Assignee: "a", Opening: true, Queued: true}}, Process{}, map[int]string{1: "b"}},
+		"a failed Prepare": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true, FailedPrepares: 1}),
+			heldBack("failing"), map[int]string{0: "b", 4: "a"}},
+		"an earlier failed Prepare": {[]Shard{{Worker: "a", Load: 99, Assignee: "a", FailedPrepares: 1}, on("a", 99)}, Process{}, map[int]string{1: "b"}},
 		"a move beside a failed shard": {append(four, moving(1), Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}),
 			heldBack("failing"), map[int]string{4: ""}},
 	} {

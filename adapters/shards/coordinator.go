@@ -45,6 +45,9 @@ type Process struct {
 	// Calls is the recent average of the calls per second that [Set.Handler] and [Set.Do] ran, and Busy is how many of them were
 	// running at a time. Their ratio is the duration of a call.
 	Calls, Busy float64
+	// OnTime is false if it may hang. It has then been preparing and opening a shard for over 10 s plus twice the time of the
+	// slowest shard that this coordinator has seen open.
+	OnTime bool
 }
 
 // Shard is the place and the load of one shard.
@@ -52,7 +55,8 @@ type Shard struct {
 	// Worker is the process that owns the shard, or that it is being handed to. It is empty if there is none.
 	Worker string
 	// Load is the recent average of what the owners passed to [Set.AddLoad], per second. If no worker calls that, it is the
-	// time spent in calls for the shard, where the service's average call counts as 1.
+	// time spent in calls for the shard, where the service's average call counts as 1. A shard keeps its load while it
+	// moves, unless it is unserved for longer than [Process.OnTime] allows; the load is then 0 until the shard is open.
 	Load float64
 	// Assigned is true if this coordinator has assigned the shard to Worker.
 	Assigned bool
@@ -69,6 +73,11 @@ type Shard struct {
 	// FormerOwner is the live process that lost the shard by stopping or failing, and may still have its state. It is empty if
 	// there is none.
 	FormerOwner string
+	// Queued is true if the move to Worker has not begun, so that changing it wastes no work. Opening is then true too.
+	Queued bool
+	// FailedPrepares counts the assignments of the shard whose Prepare has failed or timed out. It is reset when the shard
+	// moves, and an hour after the last failure.
+	FailedPrepares int
 }
 
 // assignee also accepts a Shard in which only Assigned is set.
@@ -101,14 +110,6 @@ type worker struct {
 	heard  time.Time   // when it last reported, or else when it was first asked
 	known  bool        // it has reported before
 	usage  usage
-}
-
-// history is what a coordinator remembers about a shard.
-type history struct {
-	fence    uint64 // of the owner at the last reading
-	load     average
-	usage    usage  // at the current owner
-	assigned string // by this coordinator
 }
 
 // average follows the latest readings of a rate.
@@ -216,27 +217,26 @@ func (c *Coordinator) record(workers map[string]*worker, scopes map[string]*cont
 			w.usage.add(before.report.allWork(), w.report.allWork(), w.at.Sub(before.at))
 			c.counted = c.counted || len(w.report.Totals) > 0
 		}
-		if l.Processes = append(l.Processes, Process{w.Process, w.at.Sub(w.heard), w.usage.calls.value, w.usage.busy.value}); w.available() {
+		p := Process{Process: w.Process, Silent: w.at.Sub(w.heard), Calls: w.usage.calls.value, Busy: w.usage.busy.value}
+		if l.Processes = append(l.Processes, p); w.available() {
 			l.Workers = append(l.Workers, name)
 		}
 	}
+	now := time.Now()
 	for shard := range c.shards {
 		h, scope := &c.shards[shard], scopes[c.set.Scope(shard)]
-		s, fence := describe(scope), uint64(scope.GetLeader().GetFenceToken())
-		before, now := c.workers[scope.GetLeader().GetProcess()], workers[scope.GetLeader().GetProcess()]
-		if h.fence == fence && before.reported() && now.reported() && now.report.Totals[shard] >= before.report.Totals[shard] {
-			rate := float64(now.report.Totals[shard]-before.report.Totals[shard]) / now.at.Sub(before.at).Seconds()
-			h.load.add(rate) // a shard keeps its load when it moves, because the load follows the keys
-			h.usage.add(before.report.Work[shard], now.report.Work[shard], now.at.Sub(before.at))
-		} else if h.fence != fence {
-			h.usage.busy.rates = 0 // the time depends on the worker, so the next reading replaces it
-		}
-		s.Load, s.Assigned = h.load.value, s.Worker != "" && s.Worker == s.Assignee && s.Worker == h.assigned
-		s.Opening = s.Opening || h.fence != fence || !now.reported() || slices.Contains(now.report.Opening, shard)
-		l.Shards[shard], h.fence = s, fence
+		owner, s := scope.GetLeader(), describe(scope)
+		known := h.measure(shard, uint64(owner.GetFenceToken()), c.workers[owner.GetProcess()], workers[owner.GetProcess()])
+		h.follow(scope, s, now)
+		s.Load, s.Opening, s.FailedPrepares = h.load.value, s.Opening || !known, h.failedPrepares
+		l.Shards[shard] = s
 	}
 	if !c.counted {
 		c.loadByTime(l.Shards)
+	}
+	c.judgeDelays(l, now)
+	for shard, s := range l.Shards {
+		l.Shards[shard].Assigned = s.Worker != "" && s.Worker == s.Assignee && s.Worker == c.shards[shard].assigned
 	}
 	c.workers = workers
 	c.readings++
@@ -256,7 +256,7 @@ func (c *Coordinator) loadByTime(shards []Shard) {
 	}
 }
 
-// describe returns what the cluster knows about a shard. A shard that is being handed over counts as its assignee's, so
+// describe returns what the cluster knows about a shard. A shard that is being handed over counts as its successor's, so
 // that a slow handover causes no further moves.
 func describe(scope *controlpb.Scope) Shard {
 	a := scope.GetAssignment()
@@ -265,9 +265,12 @@ func describe(scope *controlpb.Scope) Shard {
 		Opening: scope.GetOpening(), FormerOwner: scope.GetFormerOwner(),
 		Held: scope.GetHeld() || scope.GetCordon() != nil || scope.GetZones() != nil || scope.GetPreferredMember() != "",
 	}
+	if to := scope.GetHandOver().GetToProcess(); to != "" {
+		s.Worker, s.Opening = to, true
+	}
 	switch a.GetReason() {
 	case "moving", "queued":
-		s.Worker, s.Opening = cmp.Or(a.GetProcess(), s.Worker), true
+		s.Worker, s.Opening, s.Queued = cmp.Or(a.GetProcess(), s.Worker), true, a.GetReason() == "queued"
 	case "backing-off", "settling", "unprepared":
 		s.Failed = true
 	}

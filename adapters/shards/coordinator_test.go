@@ -25,6 +25,7 @@ type loaded struct {
 	t        *testing.T
 	keys     []string // one for each shard
 	prepare  time.Duration
+	transfer time.Duration // Gained takes this long, and Lost a quarter of it
 	prepared atomic.Int64
 	gained   atomic.Int64 // by healthy workers
 	wasted   atomic.Int64 // shards that a broken worker was given
@@ -60,7 +61,7 @@ func (s *loaded) steadyLoad(set *Set) func() {
 		now := time.Now().UnixNano()
 		elapsed := time.Duration(now - last.Swap(now))
 		for shard, key := range s.keys {
-			if _, owns := set.client.Holds(set.Scope(shard)); owns && !s.idle.Load() {
+			if _, owns := set.client.Holds(set.Scope(shard)); owns && !s.idle.Load() && !set.opening[shard].Load() && !set.closing[shard].Load() {
 				set.AddLoad(key, uint32(requestRate(shard)*elapsed.Seconds()))
 			}
 		}
@@ -106,12 +107,13 @@ func (s *loaded) work(name string, flaw flaw) *client.Client {
 		_ = set.RunAndDrain(ctx, drainWithin, Callbacks{Gained: func(ctx context.Context, _ int, _ client.Token) error {
 			if flaw != broken {
 				s.gained.Add(1)
+				backoff.Sleep(ctx, s.transfer)
 				return nil
 			}
 			s.wasted.Add(1)
 			backoff.Sleep(ctx, 2*time.Second)
 			return errors.New("cannot open the shard")
-		}})
+		}, Lost: func(context.Context, int, client.Token) { backoff.Sleep(ctx, s.transfer/4) }})
 	}()
 	return set.client
 }
@@ -218,6 +220,30 @@ func TestSlowHandoversAreAskedForOnce(t *testing.T) {
 		s.wantBalanced(c, "a", "b")
 		if prepared := int(s.prepared.Load()); moves == 0 || moves != prepared {
 			t.Errorf("%d moves were asked for, and %d prepared", moves, prepared)
+		}
+	})
+}
+
+func TestShardsKeepTheirLoadsThroughSlowMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startLoaded(t, 0, 24)
+		s.transfer = 12 * time.Second
+		old := s.work("a", sound)
+		c := s.coordinate("first")
+		s.balance(c, 20)
+		s.work("b", sound)
+		s.work("c", sound)
+		for range 60 {
+			l, _ := s.balance(c, 1)
+			for shard, got := range l.Shards {
+				if got.Load < 0.8*requestRate(shard) {
+					t.Fatalf("shard %d is %+v, want a load of %.0f", shard, got, requestRate(shard))
+				}
+			}
+		}
+		s.wantBalanced(c, "a", "b", "c")
+		if loads, moved := int(s.gained.Load())-24, 24-len(old.Held()); loads != moved {
+			t.Errorf("%d loads have moved %d shards", loads, moved)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,7 @@ type loadReport struct {
 	Name    string         `json:"name"`
 	Totals  map[int]uint64 `json:"totals"`            // by shard, since the process started; zeros are left out
 	Opening []int          `json:"opening,omitempty"` // the shards whose latest Gained is running or has failed
+	Closing []int          `json:"closing,omitempty"` // the shards whose Lost is running
 	Work    map[int]work   `json:"work,omitempty"`    // like Totals
 }
 
@@ -27,6 +29,11 @@ type loadReport struct {
 type work struct {
 	Calls   uint64  `json:"calls"`
 	Seconds float64 `json:"seconds"`
+}
+
+// admits reports whether a shard could take calls, if the worker owned it.
+func (r *loadReport) admits(shard int) bool {
+	return !slices.Contains(r.Opening, shard) && !slices.Contains(r.Closing, shard)
 }
 
 func (r *loadReport) allWork() (sum work) {
@@ -78,6 +85,9 @@ func (s *Set) LoadHandler() http.Handler {
 			}
 			if s.opening[shard].Load() {
 				report.Opening = append(report.Opening, shard)
+			}
+			if s.closing[shard].Load() {
+				report.Closing = append(report.Closing, shard)
 			}
 		}
 		w.Header().Set("Content-Type", "application/json")

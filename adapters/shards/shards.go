@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/bits"
 	"sync"
@@ -32,13 +33,17 @@ const (
 	labelCount = shardset.LabelCount
 )
 
+// ErrClosed reports that a call needed the owner of a shard after [Set.Close].
+var ErrClosed = errors.New("the set of shards is closed; open it again")
+
 // Set represents the shards of one service. It is safe for concurrent use.
 type Set struct {
 	client *client.Client
 	name   string
 	count  int
-	table  func() *route.Table // starts following at the first call
-	filled atomic.Bool         // Table has waited once
+	table  func() *route.Table     // starts following at the first call
+	end    context.CancelCauseFunc // ends the table
+	filled atomic.Bool             // Table has waited once
 	gate   route.Gate
 	// unlabelled means that the shards were found complete but without labelCount, as the nodes' configuration declares them.
 	unlabelled atomic.Bool
@@ -46,13 +51,14 @@ type Set struct {
 	totals     []atomic.Uint64 // from AddLoad, by shard
 	meters     []meter         // by shard
 	opening    []atomic.Bool   // by shard: Gained is running or has failed
+	closing    []atomic.Bool   // by shard: Lost is running
 }
 
 // Open returns the set of count shards whose scopes are shard/NAME/0000, shard/NAME/0001 and so on. The count must be
 // between 1 and [Max], and must match that of shards that are already declared. Use the set to own shards or only to
 // call their owners. The nodes' configuration may declare the shards, if it lists exactly these ids.
 //
-// The set works until c is closed; ctx limits only this call. Open waits for nodes that are slow or overloaded, and fails
+// The set works until it or c is closed; ctx limits only this call. Open waits for nodes that are slow or overloaded, and fails
 // if it can reach none.
 func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, error) {
 	s := &Set{client: c, name: name, count: count}
@@ -66,9 +72,21 @@ func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, 
 		return nil, err
 	}
 	s.totals, s.opening = make([]atomic.Uint64, count), make([]atomic.Bool, count)
-	s.meters = make([]meter, count)
-	s.table = sync.OnceValue(s.follow)
+	s.meters, s.closing = make([]meter, count), make([]atomic.Bool, count)
+	life, end := context.WithCancelCause(context.Background())
+	s.table, s.end = sync.OnceValue(func() *route.Table { return route.Follow(life, c, s.prefix()+"*") }), end
 	return s, nil
+}
+
+// Close releases the set's routing table and its stream from a node. Call it when a program that keeps its client no longer
+// needs the set, even if the shards have been retired. It always returns nil, and may be called again.
+//
+// Routed calls that start later or still wait for an owner fail with [ErrClosed], and [Set.Handler] answers 502 instead of
+// forwarding. Calls that have been sent go on. Close does not stop [Set.Run] or a [Coordinator]; end their contexts.
+func (s *Set) Close() error {
+	s.end(ErrClosed)
+	s.filled.Store(true)
+	return nil
 }
 
 func (s *Set) prefix() string { return core.KindShard + "/" + s.name + "/" }
@@ -105,10 +123,6 @@ func (s *Set) Table() *route.Table {
 		}
 	}
 	return s.table()
-}
-
-func (s *Set) follow() *route.Table {
-	return route.Follow(context.Background(), s.client, s.prefix()+"*")
 }
 
 // Callbacks tell a process which shards it owns. Callbacks for one shard never overlap, and callbacks for different
@@ -166,7 +180,11 @@ func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error
 			s.opening[shard].Store(false)
 		}
 		if on.Lost != nil {
-			defer on.Lost(context.WithoutCancel(ctx), shard, t)
+			defer func() {
+				s.closing[shard].Store(true)
+				defer s.closing[shard].Store(false)
+				on.Lost(context.WithoutCancel(ctx), shard, t)
+			}()
 		}
 		_ = client.Opened(ctx) // it fails only if the leadership has ended, which Serve notices too
 		return s.gate.Serve(ctx, t)
