@@ -14,6 +14,7 @@ type column string
 
 const (
 	unserved    column = "unserved_s"
+	down        column = "down"
 	most        column = "most"
 	loads       column = "loads"
 	served      column = "served_s"
@@ -25,7 +26,7 @@ const (
 	moved       column = "moved"
 )
 
-var columns = []column{unserved, most, loads, served, even, interrupted, retry, stuck, bad, moved}
+var columns = []column{unserved, down, most, loads, served, even, interrupted, retry, stuck, bad, moved}
 
 // A row holds the figures of one situation, or their limits.
 type row map[column]float64
@@ -76,13 +77,16 @@ func (m *meter) failed(w *worker, shard int, err error) {
 // sample accounts for one tick. The owner of a shard that nobody serves is "".
 func (m *meter) sample(owners []string) {
 	m.row[moved] = 0
+	vacant := 0.0
 	for shard, owner := range owners {
 		if first := m.firstOwners[shard]; owner == "" {
-			m.row[unserved] += tick.Seconds()
+			vacant++
 		} else if first != "" && first != owner {
 			m.row[moved]++
 		}
 	}
+	m.row[unserved] += vacant * tick.Seconds()
+	m.raise(down, vacant)
 	for _, at := range m.failedAt {
 		m.raise(retry, time.Since(at).Round(tick).Seconds())
 	}

@@ -26,14 +26,20 @@ type situation struct {
 	script func(*service)
 	limits row
 
+	settles                      bool // it is measured until no shard moves any more
 	short                        bool // it also runs with -short
 	direct, witness, coordinator bool // the last two need a cluster
 }
 
 func TestScorecard(t *testing.T) {
+	score(t, slices.Concat(healthy, slowLoads, balanced, deployments, outages, badReleases))
+}
+
+// score prints the row of each situation, and checks its limits.
+func score(t *testing.T, situations []situation) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there
-	for _, sit := range slices.Concat(healthy, slowLoads, outages, badReleases) {
+	for _, sit := range situations {
 		if testing.Short() && !sit.short {
 			continue
 		}

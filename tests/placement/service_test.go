@@ -30,7 +30,8 @@ type service struct {
 	store    *memstore.Store         // nil with a cluster
 	began    time.Time
 	faulty   atomic.Bool
-	assigned atomic.Bool // the coordinator has sent a plan
+	assigned atomic.Bool  // the coordinator has sent a plan
+	loading  atomic.Int64 // the loads that are running or queued
 
 	mu      sync.Mutex
 	workers []*worker
@@ -58,6 +59,9 @@ func play(t *testing.T, sit situation) (figures row) {
 	s.script(s)
 	s.trace("the script has ended")
 	allServed, allEven := s.awaitEven()
+	if s.settles && allEven < patience {
+		s.awaitCalm()
+	}
 	time.Sleep(tick) // for a last sample
 	s.locked(func() { figures = maps.Clone(s.meter.row) })
 	figures[served], figures[even] = allServed.Seconds(), allEven.Seconds()
@@ -123,7 +127,7 @@ func (s *service) awaitEven() (allServed, allEven time.Duration) {
 	seen := map[int]bool{}
 	for ; !s.isEven(); allEven += tick {
 		if allEven >= patience {
-			s.t.Errorf("the shares are not even after %v", patience)
+			s.unsettled("the shares are not even")
 			break
 		}
 		if s.noteServed(seen); len(seen) < s.shards {
@@ -132,6 +136,27 @@ func (s *service) awaitEven() (allServed, allEven time.Duration) {
 		time.Sleep(tick)
 	}
 	return allServed, allEven
+}
+
+// awaitCalm waits until the shares have been even, with no load running, for longer than any pause between two steps.
+func (s *service) awaitCalm() {
+	const calm = 12 * time.Second
+	for began, busy := time.Now(), time.Now(); time.Since(busy) < calm; time.Sleep(tick) {
+		if s.loading.Load() > 0 || !s.isEven() {
+			busy = time.Now()
+		}
+		if time.Since(began) >= patience {
+			s.unsettled("shards are still moving")
+			return
+		}
+	}
+}
+
+// unsettled fails the test, unless it only scores an earlier release.
+func (s *service) unsettled(what string) {
+	if s.t.Logf("%s after %v", what, patience); *checkLimits {
+		s.t.Fail()
+	}
 }
 
 func (s *service) noteServed(seen map[int]bool) {
@@ -156,7 +181,7 @@ func (s *service) isEven() bool {
 	for _, w := range live {
 		fair, slack := float64(s.shards)*float64(max(w.weight, 1))/weights, 1.9
 		if s.coordinator {
-			slack = fair / 4
+			slack = max(slack, fair/4)
 		}
 		if math.Abs(float64(len(w.held))-fair) > slack {
 			return false

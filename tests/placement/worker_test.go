@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -27,6 +28,7 @@ type program struct {
 	bad            bool // its shards count for the column "bad"
 	openTimeout    time.Duration
 	prepareTimeout time.Duration // ignored by releases that lack the option
+	drain          time.Duration // the default is drainWithin
 	capacity       int
 	weight         uint32
 	zone           string
@@ -111,7 +113,7 @@ func (w *worker) run(ctx context.Context, c *client.Client, address string) erro
 	if w.s.coordinator {
 		defer w.reportLoad(set, address)()
 	}
-	return set.RunAndDrain(ctx, drainWithin, shards.Callbacks{Gained: w.gained, Lost: w.lost})
+	return set.RunAndDrain(ctx, cmp.Or(w.drain, drainWithin), shards.Callbacks{Gained: w.gained, Lost: w.lost})
 }
 
 func (w *worker) prepare(ctx context.Context, t client.Token) error {
@@ -155,6 +157,8 @@ func (w *worker) lost(_ context.Context, shard int, _ client.Token) {
 
 func (w *worker) countedLoad(ctx context.Context, shard int) error {
 	w.record((*meter).loading)
+	w.s.loading.Add(1)
+	defer w.s.loading.Add(-1)
 	return w.load(ctx, shard)
 }
 

@@ -1,0 +1,78 @@
+package placement_test
+
+import (
+	"context"
+	"time"
+)
+
+// In these situations, a coordinator runs Balance, and all 64 shards are equally busy.
+var balanced = []situation{
+	// Two workers that join four need 20 or 21 moves, however long each takes.
+	{name: "balance-scale-up-60s", shards: 64, coordinator: true, settles: true, script: twoJoinFour(time.Minute, tick),
+		limits: row{loads: 22.0 / 64, interrupted: 0}},
+	{name: "balance-staggered-15s", shards: 64, coordinator: true, settles: true, script: twoJoinFour(15*time.Second, 20*time.Second),
+		limits: row{loads: 22.0 / 64, interrupted: 0}},
+	{name: "balance-two-large-prepares", shards: 64, coordinator: true, settles: true, script: twoLargePrepares,
+		limits: row{loads: 24.0 / 64, unserved: 3, even: 70}},
+	{name: "balance-gained-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs}),
+		limits: row{stuck: firstStep, bad: firstStep}},
+	{name: "balance-prepare-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs, prepares: true}),
+		limits: row{stuck: 0, bad: 0}},
+	{name: "balance-prepare-fails", shards: 64, coordinator: true, script: joinsBesideHung(program{load: fails, prepares: true}),
+		limits: row{stuck: 0, bad: 0}},
+	{name: "balance-second-step-hangs", shards: 64, coordinator: true, script: secondStepHangs,
+		limits: row{stuck: firstStep, bad: 2 * firstStep}},
+	{name: "balance-poisoned-shard", shards: 64, coordinator: true, script: poisonedShard,
+		limits: row{stuck: 1}},
+}
+
+func twoJoinFour(load, apart time.Duration) func(*service) {
+	return func(s *service) {
+		p := program{load: takes(load)}
+		s.running(4, p)
+		s.startEvery(apart, "new", 2, p)
+	}
+}
+
+// twoLargePrepares adds a third worker. The two shards that it is offered first miss the deadline of Prepare.
+func twoLargePrepares(s *service) {
+	p := program{prepares: true, load: func(ctx context.Context, shard int) error {
+		if shard < 2 {
+			return sleep(ctx, 35*time.Second)
+		}
+		return sleep(ctx, 2*time.Second)
+	}}
+	s.running(2, p)
+	s.start("new", p)
+}
+
+// joinsBesideHung adds a broken and a healthy worker to one. The broken worker's share must not stay with the old one.
+func joinsBesideHung(broken program) func(*service) {
+	broken.bad = true
+	return func(s *service) {
+		good := program{load: takes(5 * time.Second)}
+		old := s.running(1, good)[0]
+		hung := s.start("bad", broken)
+		s.start("new", good)
+		s.endFault(badFor)
+		s.locked(func() {
+			if *checkLimits && len(old.held) > 35 {
+				s.t.Errorf("the old worker still has %d of 64 shards", len(old.held))
+			}
+		})
+		stop(hung)
+	}
+}
+
+// secondStepHangs lets a new worker hang after its first step, when its whole share has been assigned to it.
+func secondStepHangs(s *service) {
+	allowed := make(chan struct{}, firstStep)
+	joinsBesideHung(program{load: func(ctx context.Context, shard int) error {
+		select {
+		case allowed <- struct{}{}:
+			return quick(ctx, shard)
+		default:
+			return hangs(ctx, shard)
+		}
+	}})(s)
+}
