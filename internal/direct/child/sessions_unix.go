@@ -32,7 +32,7 @@ func serveAPI(c *direct.Copy, ttl time.Duration) (*api.Server, http.Handler) {
 	own := &ownSessions{JobSource: o.Source.(service.JobSource), ttl: ttl, ids: map[core.SessionID]bool{}}
 	server := api.New(api.Options{
 		Source: own, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
-		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit,
+		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, MaxStreams: o.MaxStreams, Audit: o.Audit,
 		Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return o.Attach(deliver) },
 	})
 	all, mux := server.Handler(), http.NewServeMux()
