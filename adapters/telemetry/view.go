@@ -45,6 +45,7 @@ func (r *reading) status(s replica.Status) {
 	r.one("checkpoints_total", "Snapshots that this node took of its own state.", s.Checkpoints)
 	r.one("campaigns_total", "Times this node campaigned to become the registrar.", s.Campaigns)
 	r.one("registrar_terms_total", "Times this node became registrar.", s.TermsLed)
+	r.one("lagging", "1 while this node is short of CPU time: its main loop runs late for more than a quarter of the time.", truth(s.Lagging))
 	r.duration("fast_heartbeat_interval_seconds", "Interval of the registrar's heartbeats while short leases speed them up, otherwise 0.", s.Pace.Heartbeat)
 	r.duration("heartbeat_backoff_seconds", "Shortest heartbeat interval that this node's recent pauses and slow writes allow. 0 without any.", s.Backoff)
 	r.duration("raft_round_trip_seconds", "Average time in which a majority answers the registrar. 0 until measured, and with an external store.", s.Pace.RoundTrip)

@@ -122,8 +122,10 @@ type Env struct {
 	Wall     int64  // the wall clock, for entries proposed in this turn
 	Life     uint64 // distinguishes requests of this life of the process from earlier ones
 	Registry *registry.Registry
-	// Slack is added to the timeouts that replace a registrar. It is 0 unless this replica is short of CPU time.
+	// Slack is added to the timeouts after which a registrar steps down. It is 0 unless this replica is short of CPU time.
 	Slack time.Duration
+	// SharedSlack is added to the timeouts that elect another registrar. It equals Slack, but is 0 while the other replicas keep up.
+	SharedSlack time.Duration
 
 	// The log's term, as the replica has noted it.
 	Lead     core.NodeID

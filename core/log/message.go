@@ -50,6 +50,9 @@ type Message struct {
 	Pace     Pace        // of a registrar that sends a Raft message
 	// Overloaded is set by a registrar that is short of CPU time; see [Env.Slack].
 	Overloaded bool
+	// KeepsUp is set by any replica that has enough CPU time. LagsAlone is set by one that has not, and knows of no other
+	// such replica. Older releases set neither.
+	KeepsUp, LagsAlone bool
 
 	// Exactly one of these is set.
 	Raft      *raftpb.Message

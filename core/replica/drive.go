@@ -126,7 +126,7 @@ func (d *Drive) settle() error {
 		return err // what Ready returned must not be made durable
 	}
 	if len(ready.Early) > 0 {
-		d.world.Emit(Emission{Messages: ready.Early})
+		d.emit(Emission{Messages: ready.Early})
 	}
 	if !ready.Batch.Empty() {
 		if err := d.persist(ready.Batch); err != nil {
@@ -134,9 +134,14 @@ func (d *Drive) settle() error {
 			return err
 		}
 	}
-	d.world.Emit(Emission{Messages: ready.Messages, Calls: ready.Calls})
-	d.world.Emit(d.replica.Advance(d.world.Now()))
+	d.emit(Emission{Messages: ready.Messages, Calls: ready.Calls})
+	d.emit(d.replica.Advance(d.world.Now()))
 	return d.replica.Err()
+}
+
+func (d *Drive) emit(e Emission) {
+	d.replica.tellOfLag(e.Messages)
+	d.world.Emit(e)
 }
 
 // persist writes the batch of the latest Ready. [Drive.Renew] may be called meanwhile.

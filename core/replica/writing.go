@@ -53,7 +53,7 @@ func (d *Drive) Renew(take func(wanted func(*log.Input) bool) []log.Input) {
 	if !d.Renews() {
 		return
 	}
-	d.world.Emit(r.takeRenewals()) // those of the turn that began the write
+	d.emit(r.takeRenewals()) // those of the turn that began the write
 	inputs := take(func(in *log.Input) bool {
 		if in.Message != nil {
 			r.writing.CompareDisks(in.Message)
@@ -64,22 +64,22 @@ func (d *Drive) Renew(take func(wanted func(*log.Input) bool) []log.Input) {
 	for i := range inputs {
 		if m := inputs[i].Message; m != nil && m.Raft != nil {
 			r.hearOfLag(m)
-			r.showWhileWriting(d.world, r.writing.StepWhileWriting(m))
+			d.showWhileWriting(r.writing.StepWhileWriting(m))
 		} else {
 			r.step(&inputs[i])
 		}
 	}
 	if beat := r.log.NextBeat(); r.env.Leading && (beat <= r.env.Now || r.keeper.WantsCheck(r.env.Now, beat)) {
 		r.duties.checkedAt = r.env.Now
-		r.showWhileWriting(d.world, r.writing.BeatWhileWriting(r.keeper.BeginCheck()))
+		d.showWhileWriting(r.writing.BeatWhileWriting(r.keeper.BeginCheck()))
 	}
 	r.collectAcks()
-	d.world.Emit(r.takeRenewals())
+	d.emit(r.takeRenewals())
 }
 
-func (r *Replica) showWhileWriting(w World, p log.Progress) {
-	w.Emit(Emission{Messages: p.Messages})
-	r.progress(log.Progress{Check: p.Check})
+func (d *Drive) showWhileWriting(p log.Progress) {
+	d.emit(Emission{Messages: p.Messages})
+	d.replica.progress(log.Progress{Check: p.Check})
 }
 
 // renewsLease reports whether an input can be handled during a write.

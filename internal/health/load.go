@@ -23,6 +23,9 @@ func (v *Verdict) judgeLoad(views []View) {
 
 func describeLoad(load *controlpb.NodeLoad) string {
 	var parts []string
+	if load.GetLagging() {
+		parts = append(parts, "lagging (short of CPU time)")
+	}
 	if load.GetRenewals() > 0 {
 		parts = append(parts, fmt.Sprintf("renewals wait %d ms, at most %d ms",
 			load.GetMeanRenewalWait().AsDuration().Milliseconds(), load.GetLongestRenewalWait().AsDuration().Milliseconds()))

@@ -8,6 +8,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/load"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -43,6 +45,7 @@ func (s *Server) loadProto(ctx context.Context) *controlpb.NodeLoad {
 		Renewals: uint32(r.Recent.Count), LateRenewals: uint32(r.Recent.Late), LeasesAtRisk: r.Recent.AtRisk,
 		MeanRenewalWait: durationpb.New(r.Recent.Mean), LongestRenewalWait: durationpb.New(r.Recent.Longest),
 	}
+	s.o.Source.View(func(_ *registry.Registry, status replica.Status) { p.Lagging = status.Lagging })
 	for _, c := range r.Classes {
 		p.Queues = append(p.Queues, &controlpb.BulkQueue{Name: c.Class.String(), Waiting: uint32(c.Waiting), Dropped: c.Dropped})
 	}

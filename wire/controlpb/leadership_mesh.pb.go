@@ -950,7 +950,9 @@ type NodeLoad struct {
 	// The queues of bulk work: lists, snapshots and fan-out.
 	Queues []*BulkQueue `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	// Up to five callers with at least 1% of bulk work, the busiest first. Empty for anonymous readers.
-	Callers       []*BusyCaller `protobuf:"bytes,7,rep,name=callers,proto3" json:"callers,omitempty"`
+	Callers []*BusyCaller `protobuf:"bytes,7,rep,name=callers,proto3" json:"callers,omitempty"`
+	// True while the node is short of CPU time: its main loop runs late for more than a quarter of the time.
+	Lagging       bool `protobuf:"varint,8,opt,name=lagging,proto3" json:"lagging,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1032,6 +1034,13 @@ func (x *NodeLoad) GetCallers() []*BusyCaller {
 		return x.Callers
 	}
 	return nil
+}
+
+func (x *NodeLoad) GetLagging() bool {
+	if x != nil {
+		return x.Lagging
+	}
+	return false
 }
 
 // BulkQueue is the queue of one class of bulk work.
@@ -2637,7 +2646,7 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\"@\n" +
 	"\fReachedLimit\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x16\n" +
-	"\x06caller\x18\x02 \x01(\tR\x06caller\"\x84\x03\n" +
+	"\x06caller\x18\x02 \x01(\tR\x06caller\"\x9e\x03\n" +
 	"\bNodeLoad\x12\x1a\n" +
 	"\brenewals\x18\x01 \x01(\rR\brenewals\x12#\n" +
 	"\rlate_renewals\x18\x02 \x01(\rR\flateRenewals\x12E\n" +
@@ -2645,7 +2654,8 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x14longest_renewal_wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x12longestRenewalWait\x12$\n" +
 	"\x0eleases_at_risk\x18\x05 \x01(\bR\fleasesAtRisk\x12<\n" +
 	"\x06queues\x18\x06 \x03(\v2$.omnirelay.mesh.control.v1.BulkQueueR\x06queues\x12?\n" +
-	"\acallers\x18\a \x03(\v2%.omnirelay.mesh.control.v1.BusyCallerR\acallers\"S\n" +
+	"\acallers\x18\a \x03(\v2%.omnirelay.mesh.control.v1.BusyCallerR\acallers\x12\x18\n" +
+	"\alagging\x18\b \x01(\bR\alagging\"S\n" +
 	"\tBulkQueue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\rR\awaiting\x12\x18\n" +

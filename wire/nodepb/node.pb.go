@@ -226,7 +226,11 @@ type Message struct {
 	// From a Raft registrar: how long a majority usually takes to answer it, in microseconds. 0: unknown.
 	RoundTripUs uint32 `protobuf:"varint,11,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
 	// From a registrar: it is short of CPU time.
-	Overloaded    bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	Overloaded bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// The sender has enough CPU time. Older releases never say so.
+	KeepsUp bool `protobuf:"varint,13,opt,name=keeps_up,json=keepsUp,proto3" json:"keeps_up,omitempty"`
+	// The sender is short of CPU time, and knows of no other node that is.
+	LagsAlone     bool `protobuf:"varint,14,opt,name=lags_alone,json=lagsAlone,proto3" json:"lags_alone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,6 +366,20 @@ func (x *Message) GetRoundTripUs() uint32 {
 func (x *Message) GetOverloaded() bool {
 	if x != nil {
 		return x.Overloaded
+	}
+	return false
+}
+
+func (x *Message) GetKeepsUp() bool {
+	if x != nil {
+		return x.KeepsUp
+	}
+	return false
+}
+
+func (x *Message) GetLagsAlone() bool {
+	if x != nil {
+		return x.LagsAlone
 	}
 	return false
 }
@@ -951,7 +969,7 @@ const file_node_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x18\n" +
-	"\aaddress\x18\x04 \x01(\tR\aaddress\"\xca\x04\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\"\x84\x05\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x14\n" +
@@ -967,7 +985,10 @@ const file_node_proto_rawDesc = "" +
 	"\rround_trip_us\x18\v \x01(\rR\vroundTripUs\x12\x1e\n" +
 	"\n" +
 	"overloaded\x18\f \x01(\bR\n" +
-	"overloadedB\x06\n" +
+	"overloaded\x12\x19\n" +
+	"\bkeeps_up\x18\r \x01(\bR\akeepsUp\x12\x1d\n" +
+	"\n" +
+	"lags_alone\x18\x0e \x01(\bR\tlagsAloneB\x06\n" +
 	"\x04kind\"&\n" +
 	"\bProposal\x12\x1a\n" +
 	"\bcommands\x18\x01 \x03(\fR\bcommands\"\x96\x02\n" +

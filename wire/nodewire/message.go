@@ -40,7 +40,7 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 	if err := check(m); err != nil {
 		return nil, err
 	}
-	out := &nodepb.Message{From: uint64(m.From), To: uint64(m.To), Overloaded: m.Overloaded}
+	out := &nodepb.Message{From: uint64(m.From), To: uint64(m.To), Overloaded: m.Overloaded, KeepsUp: m.KeepsUp, LagsAlone: m.LagsAlone}
 	var err error
 	switch {
 	case m.Raft != nil:
@@ -126,7 +126,7 @@ func readFrame(in *bufio.Reader) ([]byte, error) {
 }
 
 func decodeMessage(m *nodepb.Message) (log.Message, error) {
-	out := log.Message{From: core.NodeID(m.GetFrom()), To: core.NodeID(m.GetTo()), Overloaded: m.GetOverloaded()}
+	out := log.Message{From: core.NodeID(m.GetFrom()), To: core.NodeID(m.GetTo()), Overloaded: m.GetOverloaded(), KeepsUp: m.GetKeepsUp(), LagsAlone: m.GetLagsAlone()}
 	var err error
 	switch k := m.GetKind().(type) {
 	case *nodepb.Message_Raft:

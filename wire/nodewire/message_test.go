@@ -98,6 +98,8 @@ func difference(a, b log.Message) string {
 		return "founding"
 	case !reflect.DeepEqual(a.Written, b.Written):
 		return "written"
+	case a.Overloaded != b.Overloaded || a.KeepsUp != b.KeepsUp || a.LagsAlone != b.LagsAlone:
+		return "lag"
 	}
 	if a.Proposal == nil {
 		return ""
@@ -116,6 +118,7 @@ func difference(a, b log.Message) string {
 func drawMessage(t *rapid.T) log.Message {
 	m := log.Message{From: core.NodeID(rapid.Uint64Range(1, 9).Draw(t, "from"))}
 	m.To = m.From + core.NodeID(rapid.Uint64Range(1, 9).Draw(t, "to"))
+	m.Overloaded, m.KeepsUp, m.LagsAlone = rapid.Bool().Draw(t, "overloaded"), rapid.Bool().Draw(t, "keeps up"), rapid.Bool().Draw(t, "alone")
 	session := core.SessionID(rapid.Uint64Min(1).Draw(t, "session"))
 	number, conn := rapid.Uint64Min(1).Draw(t, "number"), core.ConnID(rapid.Uint64().Draw(t, "conn"))
 	switch rapid.IntRange(0, 6).Draw(t, "kind") {

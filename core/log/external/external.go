@@ -133,7 +133,7 @@ func New(r *log.Env, boot log.Boot) (*Log, error) {
 	if boot.HardState != nil || boot.Snapshot != nil || len(boot.Entries) > 0 {
 		return nil, errors.New("this replica kept a raft log; its registry must be backed up and restored in the external store")
 	}
-	l := &Log{env: r, timer: log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: func() int { return int(r.Config.ID % core.MaxReplicas) }, Rng: r.Rand, Slack: &r.Slack}, mark: &store.Mark{}, campaignAt: core.Never, publishAfter: core.Never, answeredAt: core.MinTime, fetchAt: core.MinTime, blocked: core.Never, markAt: core.Never}
+	l := &Log{env: r, timer: log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: func() int { return int(r.Config.ID % core.MaxReplicas) }, Rng: r.Rand, Slack: &r.SharedSlack}, mark: &store.Mark{}, campaignAt: core.Never, publishAfter: core.Never, answeredAt: core.MinTime, fetchAt: core.MinTime, blocked: core.Never, markAt: core.Never}
 	if boot.Mark != nil {
 		l.mark = proto.CloneOf(boot.Mark)
 		if l.mark.ClusterId != r.Config.ClusterID {
