@@ -21,6 +21,8 @@ type monitor struct {
 	began, now core.Time // the first and the latest reading of the clock in the turn
 	inputs     []log.Input
 
+	unreachableAt int64 // when sending to another replica last failed, in true time; 0: never
+
 	renewals   renewals
 	counting   counting
 	votes      votes
@@ -60,6 +62,7 @@ func (m *monitor) Drain() []log.Input {
 		m.checkReadiness()
 		m.checkProgress()
 		m.checkPace()
+		m.checkLoneLag()
 	}
 	m.turn++
 	m.began = core.Never
@@ -97,6 +100,7 @@ func (m *monitor) took(in *log.Input) {
 		m.compaction.taking = false
 	case in.Unreachable != 0:
 		m.tookBrokenLink(in.Unreachable)
+		m.unreachableAt = m.w.Now
 	case in.Message == nil:
 	case in.Message.Keepalive != nil:
 		m.tookKeepalive(in.Message.Keepalive)

@@ -54,7 +54,7 @@ func (m *monitor) checkReadiness() {
 	switch {
 	case m.disk.damage != nil:
 		doubt = "its log is damaged"
-	case s.IsRegistrar && m.config.Store && m.began.Sub(m.sightings.provenAt) > timeout:
+	case s.IsRegistrar && m.config.Store && m.began.Sub(m.sightings.provenAt) > timeout+m.slack():
 		doubt = "the store has not confirmed its term for an election timeout"
 	case s.IsRegistrar && !s.TermOpen:
 		doubt = "it has not applied the first entry of its term"
@@ -62,7 +62,7 @@ func (m *monitor) checkReadiness() {
 		doubt = ""
 	case s.Registrar == 0:
 		doubt = "it knows no registrar"
-	case !m.config.Store && m.began.Sub(m.votes.contact) > 3*timeout:
+	case !m.config.Store && m.began.Sub(m.votes.contact) > max(3*timeout, timeout+m.slack()):
 		doubt = "it has not heard a registrar for three election timeouts"
 	}
 	if s.Ready && doubt != "" {

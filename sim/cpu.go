@@ -11,6 +11,10 @@ import (
 type CPU struct {
 	// Millicores is the budget in thousandths of a core. With 0, work takes no time.
 	Millicores int
+	// SlowMillicores is the budget of SlowFollowers nodes, and of the first registrar if SlowRegistrar is set.
+	SlowMillicores int
+	SlowFollowers  int
+	SlowRegistrar  bool
 	// Routing makes every worker follow the routes of all shards.
 	Routing bool
 	// CalmWithin is how long a recovery may take.
@@ -81,6 +85,12 @@ func (s *Scenario) idleMillicores() int {
 
 func (s *Scenario) validateCPU(v *validator) {
 	v.count("cpu.millicores", s.CPU.Millicores, 0, maxMillicores)
+	v.count("cpu.slowFollowers", s.CPU.SlowFollowers, 0, max(s.Replicas-1, 0))
+	if c := s.CPU; c.SlowFollowers > 0 || c.SlowRegistrar {
+		v.require(c.SlowMillicores > 0 && c.SlowMillicores <= c.Millicores, "cpu.slowMillicores", "%d; want at least 1, and at most cpu.millicores", c.SlowMillicores)
+	} else {
+		v.require(c.SlowMillicores == 0, "cpu.slowMillicores", "no node has this budget; set cpu.slowFollowers or cpu.slowRegistrar")
+	}
 	if !s.CPU.limited() {
 		return
 	}

@@ -49,6 +49,7 @@
 //     with other disk faults, and no majority is rolled back.
 //   - A node may learn at once that its link is cut. Only simrun sla keeps a vanished host silent, and it omits
 //     checks_ports.go.
+//   - Only throttled nodes measure their lag, and members ignore notices of overload. LoneLag checks the notices instead.
 //   - Grants are not checked, and one call assigns at most eight scopes.
 //   - Limits in bytes are never lowered, nor is any registry limit but the batch of shards on an external store.
 //   - A queue of shards has only a few batches, and a restore meets orphans only by chance. PromptFailover ignores elections

@@ -20,6 +20,8 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 		r := n.registrar()
 		n.stallBy(&r.process, &r.slow, d, 12, 350*ms)
 	},
+	"replica-throttled":       func(n *nemesis, d time.Duration) { n.throttle(n.anyReplica(), d) },
+	"registrar-throttled":     func(n *nemesis, d time.Duration) { n.throttle(n.registrar(), d) },
 	"nodes-stand-still":       (*nemesis).standStill,
 	"replica-reboot":          func(n *nemesis, _ time.Duration) { n.reboot(n.anyReplica()) },
 	"isolate-registrar":       func(n *nemesis, d time.Duration) { n.isolate(n.registrar(), d) },

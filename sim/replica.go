@@ -29,7 +29,8 @@ type replica struct {
 	at    endpoint
 	disk  *disk
 	cpu   *runQueue // nil: work takes no time
-	wall  int64     // wall clock minus true time
+	speed speed
+	wall  int64 // wall clock minus true time
 	core  *corereplica.Replica
 	drive *corereplica.Drive
 	renew func() // calls Drive.Renew
@@ -78,6 +79,7 @@ func (r *replica) boot() {
 	r.w.checks.booted(r.w.Now, r)
 	r.upAt = r.w.Now
 	r.w.tracef(r.Name, "starts")
+	r.speed.dueAt, r.speed.overloaded = r.w.Now, false
 	r.startCPU()
 	r.Start(r.run)
 	r.w.healthChanged()
@@ -99,8 +101,10 @@ func (r *replica) run() {
 		}
 		r.checkUnanswered()
 		r.w.turned(r)
+		r.followLag()
 		r.CountTurn()
-		r.Wait(kernel.Block{Until: r.nextTurn(), ForInputs: true})
+		r.speed.dueAt = r.nextTurn()
+		r.Wait(kernel.Block{Until: r.speed.dueAt, ForInputs: true})
 	}
 }
 

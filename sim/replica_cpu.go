@@ -9,11 +9,10 @@ import (
 
 // runQueue is the CPU of one incarnation of a replica. The loop and the work beside it are served in the order of their arrival.
 type runQueue struct {
-	freeAt   int64         // when all queued work is done
-	diskTime time.Duration // of the current turn
-	charged  uint64        // the revision up to which applying has been paid for
+	millicores int
+	freeAt     int64  // when all queued work is done
+	charged    uint64 // the revision up to which applying has been paid for
 
-	overloaded    bool // as the members were last told
 	routesChanged bool
 	routesSentAt  int64
 }
@@ -29,16 +28,27 @@ const (
 
 func (r *replica) startCPU() {
 	if c := r.w.scenario.CPU; c.limited() {
-		r.cpu = &runQueue{}
+		r.cpu = &runQueue{millicores: c.Millicores}
 		if c.Routing {
 			r.w.After(0, r.feedRouters)
 		}
 	}
 }
 
+// slowDownNodes gives the slow nodes their budget. It must be called once there is a registrar.
+func (w *World) slowDownNodes() {
+	c, registrar := w.scenario.CPU, w.nemesis.registrar()
+	if c.SlowRegistrar {
+		registrar.cpu.millicores = c.SlowMillicores
+	}
+	for i := range c.SlowFollowers {
+		w.replicas[(int(registrar.id)+i)%len(w.replicas)].cpu.millicores = c.SlowMillicores
+	}
+}
+
 // enqueue adds work to the run queue, and returns how long it is until that work is done.
 func (r *replica) enqueue(cost time.Duration) time.Duration {
-	r.cpu.freeAt = max(r.cpu.freeAt, r.w.Now) + int64(withGarbage(cost))*1000/int64(r.w.scenario.CPU.Millicores)
+	r.cpu.freeAt = max(r.cpu.freeAt, r.w.Now) + int64(withGarbage(cost))*1000/int64(r.cpu.millicores)
 	return time.Duration(r.cpu.freeAt - r.w.Now)
 }
 
@@ -65,25 +75,6 @@ func (r *replica) compute(cost time.Duration) {
 	if d := max(r.enqueue(cost), cost); d > 0 {
 		r.Sleep(d)
 	}
-}
-
-// takeTurn runs one turn. With a budget, it waits for the CPU first and reports the lag, as a host does.
-func (r *replica) takeTurn() error {
-	if r.cpu == nil {
-		return r.drive.Turn()
-	}
-	due := r.w.Now
-	r.cpu.diskTime = 0
-	r.compute(0)
-	err := r.drive.Turn()
-	r.drive.Lagged(time.Duration(r.w.Now-due) - r.cpu.diskTime)
-	if is := r.core.Status().Overloaded; is != r.cpu.overloaded {
-		r.cpu.overloaded = is
-		for _, c := range sortedConns(r.conns) {
-			c.tellOverload(is)
-		}
-	}
-	return err
 }
 
 // chargeApplied spends the time for the entries that were applied since the last call, and for their records.
@@ -117,9 +108,9 @@ func (r *replica) chargeApplied(records []*core.Record) {
 func (r *replica) wakeFor(in *log.Input) {
 	switch {
 	case r.cpu == nil || in.Member == nil || in.Member.Message.Keepalive == nil || in.Member.Message.Keepalive.Number == 1:
-		r.Arrived()
+		r.wake()
 	case len(r.inbox) == 1:
-		r.later(min(core.KeepaliveInterval(r.w.scenario.TTL.D())/8, maxBundleTime), r.Arrived)
+		r.later(min(core.KeepaliveInterval(r.w.scenario.TTL.D())/8, maxBundleTime), r.wake)
 	}
 }
 
@@ -137,7 +128,7 @@ func (r *replica) feedRouters() {
 		}
 	}
 	pace := min(time.Duration(routers)*pacePerRouter, maxRoutePace)
-	if q.overloaded {
+	if r.status.Overloaded {
 		pace = min(overloadedPaces*pace, routeHeartbeat)
 	}
 	q.routesChanged, q.routesSentAt = false, r.w.Now

@@ -10,9 +10,7 @@ import (
 
 // awaitDisk blocks the replica's loop for a part of a write. Meanwhile it renews leases, as a host does.
 func (r *replica) awaitDisk(d time.Duration) {
-	if r.cpu != nil {
-		r.cpu.diskTime += d
-	}
+	r.speed.diskTime += d
 	end := r.w.Now + int64(d)
 	for r.drive.Renews() && end-r.w.Now > int64(corereplica.RenewEvery) {
 		r.Sleep(corereplica.RenewEvery)

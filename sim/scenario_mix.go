@@ -106,6 +106,7 @@ func faultFeatures() []feature {
 			m.some(40, fault("store-blackout", 20*sec, 0, sec), fault("store-wiped-mark", 20*sec, 0, 0))
 		}},
 		{name: "pace", percent: 100, apply: mixPace},
+		{name: "slow nodes", percent: 12, apply: mixSlowNodes},
 	}
 }
 
@@ -296,6 +297,11 @@ func mixRestoredDisks(m *mix) {
 func mixMinorities(m *mix) {
 	m.Replicas = max(m.Replicas, 4+m.rng.IntN(2)-min(m.Spares, 1))
 	m.always(fault("registrar-in-minority", 6*sec, 500*ms, 2*sec))
+}
+
+// mixSlowNodes throttles a node or two, and silences others meanwhile.
+func mixSlowNodes(m *mix) {
+	m.always(fault(pick(m.rng, "replica-throttled", "registrar-throttled"), 8*sec, 6*sec, 20*sec), fault("replica-pause", 5*sec, 700*ms, 2*sec))
 }
 
 func mixStoreFaults(m *mix) {

@@ -162,6 +162,7 @@ func (s *sdkClient) attachTo(r *replica) {
 	}
 	s.askedAt = 0
 	s.m.w.attach(s.m, r)
+	s.m.conn.overloaded = r.speed.overloaded
 }
 
 // next returns the next replica in turn, but not the current one if there is another.

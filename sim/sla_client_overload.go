@@ -7,7 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// This file has the parts of the SDK's behaviour that matter only if the nodes have a CPU budget.
+// This file has the parts of the SDK's behaviour that matter only if the nodes are short of CPU time.
 
 // The SDK's timeouts of the same names.
 const (
@@ -17,6 +17,9 @@ const (
 
 // tellOverload sends the notice that the cluster is overloaded, or no longer is.
 func (c *conn) tellOverload(is bool) {
+	if _, heeds := c.client().(*sdkClient); !heeds {
+		return
+	}
 	c.replica.work(costView, func() {
 		c.w.network.Send(c.replica.at, c.member.at, func() { c.overloaded = is })
 	})
@@ -85,7 +88,6 @@ func (s *sdkClient) dial(search int, r *replica, rtt, headStart time.Duration) {
 				}
 			}
 			s.attachTo(r)
-			s.m.conn.overloaded = r.cpu.overloaded
 		})
 	})
 }

@@ -44,6 +44,7 @@ func (d *Deployment) Triggers() (names []string) {
 }
 
 func (r *recoveryRun) coldStart() {
+	r.w.slowDownNodes()
 	r.startWorkers()
 	for range r.Nodes {
 		r.declareNext()

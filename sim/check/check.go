@@ -147,6 +147,8 @@ const (
 	// RecoveryProperty is broken when nodes with enough CPU time for an idle cluster stay overloaded after a burst of work.
 	// A scenario may also forbid that the failover of some workers costs others their leases.
 	RecoveryProperty Property = "Recovery"
+	// LoneLagProperty is broken when the only node that is short of CPU time withholds its vote, or tells members to wait for it.
+	LoneLagProperty Property = "LoneLag"
 	// LimitsProperty is broken by a registry that holds more than its limits.
 	LimitsProperty Property = "Limits"
 	// ContractProperty is broken by a replica that misuses its disk, its network, the store
