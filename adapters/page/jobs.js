@@ -79,7 +79,17 @@ async function listJobs(call) {
     all.push(...answer.jobs)
     next = answer.next
   }
+  if (next) all.push(...await troubledBeyond(all, call))
   return { all, next }
+}
+
+// troubledBeyond reads the jobs that the status names as problems, and that are on later pages.
+async function troubledBeyond(listed, call) {
+  const { jobProblems = [] } = await call('control/status')
+  const missing = new Set(jobProblems.map(({ scope }) => scope)), found = []
+  listed.forEach(({ scope }) => missing.delete(scope))
+  for (const scope of missing) found.push(...(await call('control/jobs?' + new URLSearchParams({ scope }))).jobs)
+  return found
 }
 
 // showMoreJobs lengthens the list that loadJobs shows.

@@ -75,8 +75,10 @@ func TestThePageInDirectMode(t *testing.T) {
 	}
 	b.do(chromedp.EmulateViewport(1280, 1100))
 	b.await("an offer of more jobs", `!document.querySelector('#more-jobs').hidden`)
+	harness.Output(t, within, "omnirelay", "run", "--scope", "zoo", "--once", "k", "--", "sh", "-c", "exit 7")
+	b.await("a failure from the second page", `document.querySelector('#job-rows').rows[6].cells[0].innerText === 'zoo'`)
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('#more-jobs').click(); scrollTo(0, 0)`))
-	b.await("all jobs", `document.querySelector('#job-rows').rows.length === 207`)
+	b.await("all jobs", `document.querySelector('#job-rows').rows.length === 208`)
 
 	if out, err := exec.Command("redis-cli", "-u", store, "config", "set", "maxmemory", "1").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
