@@ -2,6 +2,7 @@ package direct_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"math"
@@ -33,6 +34,8 @@ func TestTheListsAgreeAfterAWorkerDied(t *testing.T) {
 		withFleet(t, func(f *fleet) {
 			worker := f.near(client.Options{})
 			last := serveAll(f.T, worker.Client, core.MaxShardBatch+10)
+			own, _ := worker.Holds(last)
+			noError(f.T, worker.Assign(f.Context(), own, client.Assignment{Scope: last, Member: own.LeaderID, Process: own.Process}))
 			worker.crash()
 			tool, err := direct.Start(f.Context(), direct.Options{Store: "memory", Open: f.Link(slowWrite).Open,
 				Member: client.Options{Clock: virtualClock{}, Logger: slog.New(slog.DiscardHandler), Witness: client.NoWitness}})
@@ -129,6 +132,13 @@ func (l lists) agreed(explained string) (fences, uint64) {
 	if want := listed[explained]; uint64(why.GetLeader().GetFenceToken()) != want || (len(one.Tokens) > 0) != (want > 0) {
 		l.Errorf("%s is listed with the fence %d, alone as %v, and explained with %v", explained, want, one.Tokens, why.GetLeader())
 	}
+	assigned, err := controlpb.NewLeadershipPlacementServiceClient(l.reader).ListAssignments(ctx, &controlpb.ListAssignmentsRequest{})
+	noError(l.T, err)
+	for _, a := range assigned.Assignments {
+		if (a.LeaderId != "") != (listed[a.Scope] > 0) {
+			l.Errorf("%s is listed with the fence %d, but its assignment is %v", a.Scope, listed[a.Scope], a)
+		}
+	}
 	return listed, leaders.Revision
 }
 
@@ -178,9 +188,7 @@ func TestACrashLoopIsListedAndExplained(t *testing.T) {
 		}
 		for i := range 4 {
 			leader := f.near(client.Options{})
-			go func() {
-				_ = leader.Run(f.Context(), []client.Scope{{ID: scope}}, func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil })
-			}()
+			f.serve(leader, client.Scope{ID: scope})
 			if <-time.After(30 * time.Second); i < 3 {
 				leader.crash()
 			}
@@ -191,6 +199,32 @@ func TestACrashLoopIsListedAndExplained(t *testing.T) {
 		<-time.After(time.Minute)
 		if attempts, why := told(); attempts != 0 || strings.Contains(why, "attempts") {
 			f.Errorf("after a steady minute, the scope is listed with %d failures, and explained as: %s", attempts, why)
+		}
+	})
+}
+
+func TestALostResignationIsRepeatedWithItsFailure(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		p, failure := f.near(client.Options{}), make(chan error, 1)
+		f.tasks.Go(func() {
+			_ = p.Run(f.Context(), []client.Scope{{ID: "work"}}, func(ctx context.Context, _ client.Token) (err error) {
+				select {
+				case err = <-failure:
+				case <-ctx.Done():
+				}
+				return err
+			})
+		})
+		<-time.After(2 * time.Second)
+		standby := f.Backup()
+		failure <- errors.New("failed")
+		<-time.After(time.Second) // a loss during the backoff would end the whole session
+		f.restart(0, standby)
+		<-time.After(20 * time.Second)
+		why, err := controlpb.NewLeadershipPlacementServiceClient(p).ExplainScope(f.Context(), &controlpb.ExplainScopeRequest{Scope: "work"})
+		noError(f.T, err)
+		if text := strings.Join(why.Sentences, " "); !strings.Contains(text, `after its work had failed (reason given: "the store restarted`) {
+			f.Errorf("the scope is explained as: %s", text)
 		}
 	})
 }
