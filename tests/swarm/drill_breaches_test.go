@@ -36,6 +36,7 @@ var falsehoods = map[string]struct {
 	"endless red":         {ruleOver, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 1 }},
 	"stale tile":          {ruleUnknown, func(_ *drill, s *sight) { s.tiles["Led scopes"] = 66 }},
 	"empty tile":          {ruleUnknown, func(_ *drill, s *sight) { delete(s.tiles, "Led scopes") }},
+	"blank name":          {ruleUnknown, func(_ *drill, s *sight) { s.leaderTile = "" }},
 	"stale status":        {ruleUnknown, func(_ *drill, s *sight) { s.verdict.Sets = []health.Set{{Text: "48 of 48 shards open"}} }},
 }
 

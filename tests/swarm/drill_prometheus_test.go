@@ -37,6 +37,7 @@ type monitoring struct {
 type tile struct {
 	Type, Title string
 	Targets     []struct{ Expr string }
+	Options     struct{ TextMode string }
 	FieldConfig struct {
 		Defaults struct {
 			NoValue    string
@@ -58,6 +59,9 @@ func (t tile) shows(s *sight) (text, colour string) {
 		if i == 0 || known && figure >= step.Value {
 			colour = step.Color
 		}
+	}
+	if t.Options.TextMode == "name" { // Grafana ignores noValue then
+		return s.leaderTile, colour
 	}
 	if !known {
 		return d.NoValue, colour
@@ -201,6 +205,7 @@ func (s *sight) addAnswer(text string) {
 		switch {
 		case labels["tile"] != "":
 			s.tiles[labels["tile"]] = must(strconv.ParseFloat(sample[2], 64))
+			s.leaderTile += labels["process"]
 		case labels["release"] != "":
 			s.released = append(s.released, a)
 		case a.critical || labels["severity"] == "warning":

@@ -74,6 +74,7 @@ type sight struct {
 	verdict            health.Verdict
 	alerts, released   []alert // the warnings and worse of the shipped rules, and of those of 0.8
 	tiles              map[string]float64
+	leaderTile         string // the text of the one tile that shows a name
 }
 
 type alert struct {
@@ -286,7 +287,7 @@ func (d *drill) judgeUnknown(s *sight) {
 		switch {
 		case !s.ready && (colour == "green" || text != "unknown" && colour != "red"):
 			d.fault(ruleUnknown, s, t.Title, "no node is ready, but the tile shows %s in %s", text, colour)
-		case s.ready && !known && !d.lacksSeriesFor(t):
+		case s.ready && (!known || text == "unknown") && !d.lacksSeriesFor(t):
 			d.fault(ruleUnknown, s, t.Title, "a node is ready, but the tile shows %s", text)
 		}
 	}
