@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { lead, leader, once, Refused, run } from '@omnirelay/leadership'
+import { lead, leader, once, Refused, run, watch } from '@omnirelay/leadership'
 import { api } from './cluster.mjs'
 import { startPostgres } from './store.mjs'
 import { printed, start, ttl, until } from './support.mjs'
@@ -218,3 +218,11 @@ export default function () {
     assert.ok(acts().every(({ copy, fence }) => owners.get(fence) === copy), 'two copies have acted under one fencing token')
   })
 }
+
+it('serves more than 256 watches', { timeout: 60_000 }, async t => {
+  for (let n = 0; n < 300; n++) {
+    const events = watch(`shard/tenant-${n}/*`, { store: 'memory://watches', signal: t.signal })
+    t.after(() => events.return())
+    assert.equal((await events.next()).value.kind, 'OBSERVED')
+  }
+})
