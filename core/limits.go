@@ -103,8 +103,10 @@ const (
 	MaxAllDirectSessions = 500
 	// MaxKeepaliveWait is how long a replica keeps a keepalive for the next registrar.
 	MaxKeepaliveWait = 110 * time.Millisecond
-	// MaxPrepare is how long a successor may prepare before another is asked.
+	// MaxPrepare is how long a successor may prepare before another is asked, unless it states a longer time in [LabelPrepareTimeout].
 	MaxPrepare = 30 * time.Second
+	// MaxPrepareTimeout is the longest time that a session may state.
+	MaxPrepareTimeout = 30 * time.Minute
 	// ColdStart is how long a vacant shard may wait for more candidates after the first has begun to campaign.
 	ColdStart = 3 * time.Second
 	// Probation is how long a new process gets shards from other processes only in steps, if it reports nothing.

@@ -90,3 +90,17 @@ func CapacityOf(labels map[string]string) int {
 	}
 	return n
 }
+
+// LabelPrepareTimeout is the session label that says for how many milliseconds the session may prepare for a handover, from
+// [MaxPrepare] to [MaxPrepareTimeout]. It takes effect as soon as protocol 10 is active.
+const LabelPrepareTimeout = "prepare-timeout-ms"
+
+// PrepareTimeoutOf returns the time to prepare that a session's labels state, within its bounds. It returns [MaxPrepare] if they
+// state no number.
+func PrepareTimeoutOf(labels map[string]string) time.Duration {
+	ms, err := strconv.ParseInt(cmp.Or(labels[LabelPrepareTimeout], "0"), 10, 64)
+	if err != nil || ms < MaxPrepare.Milliseconds() {
+		return MaxPrepare
+	}
+	return time.Duration(min(ms, MaxPrepareTimeout.Milliseconds())) * time.Millisecond
+}

@@ -96,10 +96,14 @@ type Options struct {
 	Grace time.Duration
 	// Prepare loads what the function of [Client.Run] will need, before this process takes a scope over from the
 	// live leader that t names. That leader is asked to stop only after Prepare has returned nil. After an error
-	// or [core.MaxPrepare], another member is asked, or the leader stays. Prepare must return when ctx ends.
+	// or PrepareTimeout, another member is asked, or the leader stays. Prepare must return when ctx ends.
 	//
 	// A failover does not call Prepare, and may elect a process whose Prepare has failed or is still running.
 	Prepare func(ctx context.Context, t Token) error
+	// PrepareTimeout is how long one call of Prepare may take, from [core.MaxPrepare], which is the default, to
+	// [core.MaxPrepareTimeout]. It does not extend the time limit of [Client.RunAndDrain], and a drain with a time limit waits
+	// at most that long, or MaxPrepare. A registry before protocol 10 always waits for MaxPrepare.
+	PrepareTimeout time.Duration
 	// OnStuck is called after a scope was released because its function did not return within Grace. A program
 	// that prefers a restart can exit here.
 	OnStuck func(Token)
@@ -149,6 +153,7 @@ func (o Options) complete() Options {
 		o.Labels = map[string]string{labelHost: host, labelPID: strconv.Itoa(os.Getpid())}
 	}
 	o.labelCapacity()
+	o.labelPrepareTimeout()
 	o.TTL = cmp.Or(o.TTL, core.DefaultTTL)
 	o.Margin = cmp.Or(o.Margin, o.TTL/10)
 	o.Grace = cmp.Or(o.Grace, defaultGrace)
@@ -191,6 +196,9 @@ func (o *Options) validate() error {
 	}
 	if o.Registry != "" && o.Copy == nil {
 		all = append(all, errors.New("registry: a cluster has only one registry; remove the option, or use direct mode"))
+	}
+	if d := o.PrepareTimeout; d != 0 && (d < core.MaxPrepare || d > core.MaxPrepareTimeout) {
+		all = append(all, fmt.Errorf("prepareTimeout: got %v, want %v to %v, or 0 for the default", d, core.MaxPrepare, core.MaxPrepareTimeout))
 	}
 	if o.OpenTimeout < 0 {
 		all = append(all, fmt.Errorf("openTimeout: got %v, want a positive duration, or 0 for no limit", o.OpenTimeout))

@@ -77,7 +77,7 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 	}
 	if e.Stays = g.whyStays(sc, wallNs); e.Stays == "" && g.reserved(sc) {
 		e.Stays = ObstacleAssigned
-	} else if e.Stays == "" && g.policy().keepsLoading(sc) {
+	} else if e.Stays == "" && g.policy().keepsLoading(sc) && !g.isSurplus(sc) {
 		e.Stays = ObstacleLoading
 	}
 	e.OpenFailed = sc.OpenFailed

@@ -128,7 +128,7 @@ func (f *forecast) ownerInsteadOf(best candidate, sc *scope) *session {
 
 // returnsToOwner makes the former owner the taker, and reports whether it would lead no more than the leader does now.
 func (l *leadership) returnsToOwner(f *forecast, failed unfit) (ok bool) {
-	f.weigh(&l.leader, l.scope, -failed.retrying[loadKey{l.scope.leader, l.scope.set}])
+	f.weigh(&l.leader, l.scope, -failed.leavingBeside(l.scope))
 	l.taker, ok = f.ownerAgainst(f.rate(l.leader, l.scope), l.scope)
 	return ok && !l.scope.ownedBy(l.leader.session) && !failed.orLeader(l.scope)(l.taker.session) &&
 		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0 && !f.g.policy().overloads(failed, l.taker.session, l.scope)

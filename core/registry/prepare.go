@@ -2,6 +2,7 @@ package registry
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +12,7 @@ import (
 
 // A successor may want to prepare before it takes a scope over from a live leader. The leader is not
 // told that it is asked before the successor is ready, so that preparing lengthens no gap. If the
-// successor cannot, or takes longer than MaxPrepare, the next is asked; if there is none, the leader
+// successor cannot, or takes longer than its timeout, the next is asked; if there is none, the leader
 // stays.
 
 // passesOver reports whether a session is no candidate for the scope now. One that was late is not made to
@@ -59,9 +60,34 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 
 // await has a session prepare.
 func (g *Registry) await(sc *scope, s *session, ask *logpb.Ask) {
-	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(core.MaxPrepare)
+	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(min(g.prepareTimeout(s), g.waitsToPrepare(sc.leader)))
 	g.policy().prepareBegan(s, sc)
 	g.plannedFor(sc, s)
+}
+
+// prepareTimeout returns how long a session may prepare for one scope.
+func (g *Registry) prepareTimeout(s *session) time.Duration {
+	if g.follows(longPrepares) {
+		return s.statedPrepare
+	}
+	return core.MaxPrepare
+}
+
+// waitsToPrepare returns how long a leader's drain lets any successor prepare.
+func (g *Registry) waitsToPrepare(leader *session) time.Duration {
+	if ns, bounded := g.drainWithin(leader); bounded {
+		return max(core.MaxPrepare, time.Duration(ns))
+	}
+	return core.MaxPrepareTimeout
+}
+
+// hurryPrepare applies a new timed drain to a preparation that is already running.
+func (g *Registry) hurryPrepare(sc *scope) {
+	if until := g.entry.WallNs + int64(g.waitsToPrepare(sc.leader)); sc.Ask.Preparing != 0 && until < sc.Ask.UntilNs {
+		ask := proto.CloneOf(sc.Ask)
+		ask.UntilNs = until
+		g.replaceAsk(sc, ask)
+	}
 }
 
 // plannedFor counts a session as the leader when the next successors are looked for, so that those of a
@@ -76,7 +102,8 @@ func (g *Registry) plannedFor(sc *scope, s *session) {
 // prepared asks the leader for the scope, now that its successor is ready, if that may still be elected.
 func (g *Registry) prepared(sc *scope, s *session) {
 	g.policy().prepareSucceeded(s, sc)
-	interrupts := sc.Ask.Reason == core.AskRebalance && g.policy().keepsLoading(sc)
+	// From protocol 10 on, a move is judged only at its start, because the successor has done its load by now.
+	interrupts := !g.follows(surplusLoadsMove) && sc.Ask.Reason == core.AskRebalance && g.policy().keepsLoading(sc)
 	if _, may := g.candidateFor(s, sc); !may || interrupts || g.entersUnstableZone(sc, sc.Ask, sc.leader, s) {
 		g.unprepared(sc)
 		return

@@ -3,7 +3,9 @@ package registry
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -33,4 +35,41 @@ func TestAHandoverSeesTheEarlierCommandsOfItsEntry(t *testing.T) {
 			t.Errorf("after %q, session %d prepares, want %d", c.between, got, c.want)
 		}
 	}
+}
+
+func TestASessionStatesItsTimeToPrepare(t *testing.T) {
+	const tenMinutes, transfer = "600000", "transfer x to=b"
+	for _, c := range []struct {
+		version uint32
+		label   string
+		lines   []string
+		want    time.Duration
+	}{
+		{version10, tenMinutes, []string{transfer}, 10 * time.Minute},
+		{version9, tenMinutes, []string{transfer}, core.MaxPrepare},
+		{version10, "soon", []string{transfer}, core.MaxPrepare},
+		{version10, "1", []string{transfer}, core.MaxPrepare},
+		{version10, "9000000000000000000", []string{transfer}, 30 * time.Minute},
+		{version10, tenMinutes, []string{"cordon a drain=1"}, 10 * time.Minute},
+		{version10, tenMinutes, []string{"cordon a drain=1 within=5s"}, core.MaxPrepare},
+		{version10, tenMinutes, []string{"cordon a drain=1 within=1m"}, time.Minute},
+		{version10, tenMinutes, []string{transfer, "cordon a drain=1 within=5s"}, core.MaxPrepare},
+		{version10, tenMinutes, []string{"cordon a drain=1", "cordon a process=p drain=1 within=5s"}, core.MaxPrepare},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			s := newScript(t, "declare x", "open a stands=custom process=p", "open b stands=custom prepares=1 labels=prepare-timeout-ms:"+c.label)
+			s.g.state.RulesVersion = c.version
+			s.g = restoreCopy(t, s.g)
+			s.ok(c.lines...)
+			s.wantDue(c.want, 1)
+		})
+	}
+}
+
+func TestALongPrepareDoesNotKeepTheRegistrarFromOtherScopes(t *testing.T) {
+	s := serving(t)
+	s.workers("c", "prepares=1 labels=prepare-timeout-ms:600000")
+	s.wantMoves(8)
+	s.serve(1)
+	s.wantMoves(0)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -25,15 +26,15 @@ import (
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
 // every scope. Otherwise a few more may follow, since a plan moves no scope twice. Each move makes
-// sense after those before it, whether or not the others are made.
+// sense after those before it, whether or not the later ones are made.
 // It also moves scopes that an operator has placed.
 func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(math.MaxInt64) }
 
 // PlanRebalanceAt is like [Registry.PlanRebalance], but skips the scopes for which no successor could
 // prepare shortly before wallNs, a time in Unix nanoseconds. It gives nothing to a worker that is still opening its first shards.
 func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
-	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
-	return slices.DeleteFunc(g.plan(scopes, wallNs), func(m *logpb.Transfer) bool { // these moves are not made in steps
+	scopes, _ := g.examineForBalance(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
+	return g.withoutMoves(g.plan(scopes, wallNs), wallNs, func(m *logpb.Transfer) bool { // these moves are not made in steps
 		return !g.takesWholeShare(g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope], wallNs)
 	})
 }
@@ -48,7 +49,7 @@ func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
 // nanoseconds. It skips the scopes that an operator has placed, and those for which no successor
 // could prepare shortly before.
 func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
-	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
+	scopes, next := g.examineForBalance(from, planWindow, func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
 	return g.withoutBlocked(g.plan(scopes, wallNs), wallNs), next
 }
 
@@ -59,7 +60,19 @@ func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil && !sc.o
 
 // rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
 func (g *Registry) rebalances(sc *scope) bool {
-	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id)) && !g.policy().keepsLoading(sc)
+	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id))
+}
+
+// examineForBalance is like examine, but leaves out the loads that must finish. Up to n surplus loads come first, because moving them
+// interrupts no service.
+func (g *Registry) examineForBalance(from, n int, wanted func(sc *scope) bool) (found []*scope, next int) {
+	found, next = g.examine(from, n, wanted)
+	surplus, listed := g.surplusLoads(found, wanted), map[*scope]bool{}
+	surplus = surplus[:min(len(surplus), n)]
+	for _, sc := range surplus {
+		listed[sc] = true
+	}
+	return append(surplus, slices.DeleteFunc(found, func(sc *scope) bool { return listed[sc] || g.policy().keepsLoading(sc) })...), next
 }
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
@@ -103,15 +116,17 @@ type leadership struct {
 type unfit struct {
 	g        *Registry
 	wallNs   int64
-	failing  map[*session]bool // caches session.failing
-	limits   map[loadKey]int   // caches planLimit
-	shards   loads             // that the plan moves to the session
-	retrying loads             // see [Registry.retrying]
+	failing  map[*session]bool         // caches session.failing
+	limits   map[loadKey]int           // caches planLimit
+	shards   loads                     // that the plan moves to the session
+	retrying loads                     // see [Registry.retrying]
+	crashing loads                     // see [Registry.crashing]
+	patience map[loadKey]time.Duration // caches Pool.Patience
 	roster   *roster
 }
 
 func (g *Registry) newUnfit(wallNs int64) unfit {
-	return unfit{g, wallNs, map[*session]bool{}, map[loadKey]int{}, loads{}, g.retrying(), &roster{}}
+	return unfit{g, wallNs, map[*session]bool{}, map[loadKey]int{}, loads{}, g.retrying(), g.crashing(wallNs), map[loadKey]time.Duration{}, &roster{}}
 }
 
 // orLeader excludes the leader of a scope, and the sessions that are failing or would exceed their limits.
@@ -147,18 +162,40 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 		return nil
 	}
 	f, failed := g.forecast(wallNs), g.newUnfit(wallNs)
-	loads := f.loads
 	move := func(l leadership) {
-		loads.add(l.taker.session, l.scope, 1)
+		f.loads.add(l.taker.session, l.scope, 1)
 		if l.scope.isShard() {
 			failed.shards.add(l.taker.session, l.scope, 1)
 		}
+		failed.moved(l.scope)
 		f.shift(l.scope, l.taker.session)
 		moves = append(moves, &logpb.Transfer{
 			Scope: l.scope.Spec.Id, Fence: l.scope.Fence, ToMember: l.taker.session.MemberId, ToSession: l.taker.session.Id, Reason: core.AskRebalance,
 		})
 	}
-	scopes = g.policy().rescue(&f, scopes, failed, move)
+	untried, tried := g.byFailedPrepare(g.policy().rescue(&f, scopes, failed, move))
+	g.balance(untried, f, failed, move)
+	g.balance(tried, f, failed, move)
+	return moves
+}
+
+// byFailedPrepare separates the shards for which a successor has failed to prepare, and sorts them by that time. They move only if the
+// others do not suffice, or a few large shards would take up every step of a new worker.
+func (g *Registry) byFailedPrepare(scopes []*scope) (untried, tried []*scope) {
+	for _, sc := range scopes {
+		if sc.Hold.GetRetryAfter() != 0 && g.pooled(sc) && g.follows(longPrepares) {
+			tried = append(tried, sc)
+		} else {
+			untried = append(untried, sc)
+		}
+	}
+	slices.SortStableFunc(tried, func(a, b *scope) int { return cmp.Compare(a.Hold.RetryAfter, b.Hold.RetryAfter) })
+	return untried, tried
+}
+
+// balance calls move for those of the scopes that should move.
+func (g *Registry) balance(scopes []*scope, f forecast, failed unfit, move func(leadership)) {
+	loads := f.loads
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
 	wanted, others := g.leaderships(scopes, f, failed)
 	for _, l := range wanted {
@@ -193,7 +230,7 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 			}
 		}
 		if len(leave) == 0 {
-			return moves
+			return
 		}
 		sortByLoad(leave)
 		g.sortByCrowd(leave)
@@ -237,8 +274,13 @@ func (g *Registry) leaderships(scopes []*scope, f forecast, failed unfit) (wante
 // whether the move evens out their loads.
 func (l *leadership) unbalanced(b *ballot, failed unfit) bool {
 	l.taker = b.best(l.scope, failed.orLeader(l.scope))
-	b.weigh(&l.leader, l.scope, -1-failed.retrying[loadKey{l.scope.leader, l.scope.set}])
-	l.leader = b.rate(l.leader, l.scope)
+	return l.improves(&b.forecast, failed)
+}
+
+// improves is the comparison of unbalanced for a taker that is already weighed and rated.
+func (l *leadership) improves(f *forecast, failed unfit) bool {
+	f.weigh(&l.leader, l.scope, -1-failed.leavingBeside(l.scope))
+	l.leader = f.rate(l.leader, l.scope)
 	return l.taker.mayFollow() && l.taker.compareWish(&l.leader) >= 0 &&
 		(l.taker.crowd < l.leader.crowd || l.taker.crowd == l.leader.crowd && l.taker.relieves(&l.leader))
 }

@@ -98,10 +98,11 @@ type session struct {
 	// resting holds the scopes for which the session backs off.
 	resting map[string]*scope
 
-	capacity int    // see [core.LabelCapacity]; 0: none
-	owner    uint32 // see ownerKey
-	shards   int    // how many of its scopes are shards
-	regained int    // how many of those name it as their former owner
+	capacity      int           // see [core.LabelCapacity]; 0: none
+	statedPrepare time.Duration // see [core.LabelPrepareTimeout]
+	owner         uint32        // see ownerKey
+	shards        int           // how many of its scopes are shards
+	regained      int           // how many of those name it as their former owner
 
 	shares   []*share  // sorted by set
 	reported [][]trait // what its reporting candidacies select
@@ -110,7 +111,7 @@ type session struct {
 
 func newSession(p *logpb.Session) *session {
 	return &session{
-		Session: p, name: core.ProcessName(p.Process, core.SessionID(p.Id)), capacity: core.CapacityOf(p.Labels), owner: ownerKey(p),
+		Session: p, name: core.ProcessName(p.Process, core.SessionID(p.Id)), capacity: core.CapacityOf(p.Labels), statedPrepare: core.PrepareTimeoutOf(p.Labels), owner: ownerKey(p),
 		leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, resting: map[string]*scope{},
 	}
 }

@@ -161,7 +161,7 @@ const reportedLapses rule = version9
 // quietUnstartedRuns keeps a run whose work was never started from raising or clearing a problem of its job.
 const quietUnstartedRuns rule = version9
 
-// version10 is the protocol of release 0.9. It records facts for monitoring, and changes no election.
+// version10 is the protocol of release 0.9.
 const version10 = 10
 
 // The rules of protocol 10.
@@ -172,6 +172,10 @@ const (
 	markedLocks rule = version10
 	// outageClocks records since when a scope has not been served, and how many attempts have failed.
 	outageClocks rule = version10
+	// surplusLoadsMove lets rebalancing take the unopened shards that exceed a worker's share.
+	surplusLoadsMove rule = version10
+	// longPrepares gives a successor the time to prepare that its label states.
+	longPrepares rule = version10
 )
 
 // follows reports whether a rule is active.

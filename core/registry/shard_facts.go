@@ -50,7 +50,7 @@ func (g *Registry) process(s *session, wallNs int64) *placement.Process {
 func (g *Registry) describeProcess(p *placement.Process, s *session, wallNs int64) {
 	*p = placement.Process{
 		Age: age(s.Session, wallNs), TTL: time.Duration(s.TtlNs), Weight: int(s.weight()), Resumed: s.Resumed, Prepares: s.Prepares,
-		Node:   g.isNode(s),
+		Node: g.isNode(s), PrepareTimeout: g.prepareTimeout(s),
 		Shards: s.shards, Arriving: g.incoming[s.Id], Preparing: len(s.preparing), Regained: s.regained,
 		HasOpened: s.hasOpened(), SlowestLoad: time.Duration(s.SlowestOpenNs), Unprepared: s.Unprepared,
 		Failures: s.Failures, SinceFailure: apart(wallNs, s.FailedNs), FollowsEarlyDeath: s.Failures == 0 && s.FailedNs != 0,

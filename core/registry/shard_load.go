@@ -87,6 +87,9 @@ type loadKey struct {
 	set     string
 }
 
+// shareKey stands for the shards of the same set at the leader of a scope.
+func (s *scope) shareKey() loadKey { return loadKey{s.leader, s.set} }
+
 // loads says how many scopes sessions will lead more than now, or less if negative.
 type loads map[loadKey]int
 

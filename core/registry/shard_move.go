@@ -2,7 +2,6 @@ package registry
 
 import (
 	"slices"
-	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/internal/placement"
@@ -11,16 +10,20 @@ import (
 
 // This file asks package placement which shards rebalancing, assignments, drains and shutdowns may move, and where.
 
-// NextStep returns the first n moves of a plan that their successors can take at wallNs, a time in Unix nanoseconds. The plan
-// must come from [Registry.PlanMovesAt] at the current revision.
+// NextStep returns the first n moves of a plan that their successors can take at wallNs, a time in Unix nanoseconds. It leaves
+// out those that only make sense after a move that must wait. The plan must come from [Registry.PlanMovesAt] at the current revision.
 func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
 	return g.policy().nextStep(plan, n, wallNs)
 }
 
 func (g currentPolicy) nextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves []*logpb.Transfer) {
-	taken := loads{}
+	if len(plan) == 0 {
+		return nil
+	}
+	taken, r := loads{}, g.newReview(wallNs)
 	for _, m := range plan {
-		if s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]; len(moves) < n && g.hasRoom(s, sc, wallNs, taken) {
+		if s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]; len(moves) < n && g.hasRoom(s, sc, wallNs, taken) && r.holds(sc, s) {
+			r.start(sc, s)
 			m = shallowClone(m)
 			m.InStep = g.pooled(sc)
 			moves = append(moves, m)
@@ -123,7 +126,7 @@ func (g *Registry) withoutBlocked(plan []*logpb.Transfer, wallNs int64) []*logpb
 	for _, m := range plan {
 		offered[m.ToSession] = offered[m.ToSession] || g.scopes[m.Scope].isShard()
 	}
-	return slices.DeleteFunc(plan, func(m *logpb.Transfer) bool {
+	return g.withoutMoves(plan, wallNs, func(m *logpb.Transfer) bool {
 		sc := g.scopes[m.Scope]
 		if !sc.isShard() && sc.Spec.Placement == nil && sc.leader.FailedPrepares > 0 {
 			return offered[sc.Leader] || g.incoming[sc.Leader] > 0
@@ -146,30 +149,26 @@ func (currentPolicy) overloads(f unfit, s *session, sc *scope) bool {
 	return p.Overloads(w)
 }
 
-// retrying counts the failed shards that each session is loading. They will probably leave it again, so rebalancing must not
-// move its open shards because of them.
-func (g *Registry) retrying() loads {
-	counts := loads{}
-	for _, id := range core.SortedKeysWhere(g.opening, func(sc *scope) bool { return sc.OpenFailed && sc.Ask == nil && g.policy().keepsLoading(sc) }) {
-		counts.add(g.opening[id].leader, g.opening[id], 1)
+// needsRescue reports whether a hung worker has a shard beyond its first step.
+func (f *forecast) needsRescue(sc *scope, failed unfit) bool {
+	key := sc.shareKey()
+	if !sc.Opening || !f.g.pooled(sc) || !placement.BeyondFirstStep(f.g.shareOf(sc.leader, sc).opening+f.loads[key]) {
+		return false
 	}
-	return counts
+	if _, known := failed.patience[key]; !known {
+		p := failed.poolOf(sc)
+		failed.patience[key] = p.Patience(p.worker(sc.leader))
+	}
+	return sc.openingFor(f.wallNs) >= failed.patience[key]
 }
 
-func (g currentPolicy) rescue(f *forecast, scopes []*scope, failed unfit, move func(leadership)) []*scope {
-	ballot, patience := f.ballot(), map[loadKey]time.Duration{}
+func (currentPolicy) rescue(f *forecast, scopes []*scope, failed unfit, move func(leadership)) []*scope {
+	ballot := f.ballot()
 	return slices.DeleteFunc(scopes, func(sc *scope) bool {
-		key := loadKey{sc.leader, sc.set}
-		if !sc.Opening || !g.pooled(sc) || !placement.BeyondFirstStep(g.shareOf(sc.leader, sc).opening+f.loads[key]) {
+		if !f.needsRescue(sc, failed) {
 			return false
 		}
 		p := failed.poolOf(sc)
-		if _, known := patience[key]; !known {
-			patience[key] = p.Patience(p.worker(sc.leader))
-		}
-		if sc.openingFor(f.wallNs) < patience[key] {
-			return false
-		}
 		taker := ballot.best(sc, failed.orLeader(sc).or(func(s *session) bool { return !p.worker(s).Admits(placement.Rescue) }))
 		if taker.mayFollow() {
 			f.loads.add(sc.leader, sc, -1)
@@ -181,7 +180,7 @@ func (g currentPolicy) rescue(f *forecast, scopes []*scope, failed unfit, move f
 
 // anyOnTrial reports whether the passing of time alone may change a plan.
 func (g *Registry) anyOnTrial(wallNs int64) bool {
-	return len(g.opening) > 0 || g.reporters > 0 && slices.ContainsFunc(g.state.Sessions, func(s *logpb.Session) bool {
+	return len(g.opening) > 0 || len(g.crashing(wallNs)) > 0 || g.reporters > 0 && slices.ContainsFunc(g.state.Sessions, func(s *logpb.Session) bool {
 		return g.pauseLeft(g.sessions[core.SessionID(s.Id)], wallNs) > 0
 	})
 }

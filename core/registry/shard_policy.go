@@ -49,11 +49,13 @@ type movePolicy interface {
 	admits(m placement.Move, s *session, sc *scope, wallNs int64) bool
 	// nextStep implements [Registry.NextStep].
 	nextStep(plan []*logpb.Transfer, n int, wallNs int64) []*logpb.Transfer
+	// stillUseful returns those remaining moves of a plan that do not depend on the ones that were removed.
+	stillUseful(moves []*logpb.Transfer, wallNs int64) []*logpb.Transfer
 	// awaitsHeir reports whether a Drain or a Shutdown leaves a scope alone until a successor has room for it.
 	awaitsHeir(m placement.Move, sc *scope, wallNs int64, heirs func() *ballot) bool
 	// drainNames reports whether a drain must name its successor.
 	drainNames(s *session, sc *scope) bool
-	// keepsLoading reports whether rebalancing must not interrupt the load of a shard.
+	// keepsLoading reports whether rebalancing must not interrupt the load of a shard, unless that is surplus (shard_surplus.go).
 	keepsLoading(sc *scope) bool
 	// planLimit returns how many pooled shards like sc one plan may give a reporting session.
 	planLimit(f unfit, s *session, sc *scope) int

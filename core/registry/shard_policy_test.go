@@ -33,8 +33,9 @@ func TestTheQuickestNewWorkerTakesOnlyItsOwnShare(t *testing.T) {
 	s.wantMoves(0) // or the registrar would not go on to other scopes
 }
 
-func TestRebalancingLetsALoadFinish(t *testing.T) {
+func TestProtocol9LetsEveryLoadFinish(t *testing.T) {
 	s := serving(t)
+	s.g.state.RulesVersion = version9
 	s.ok("close 2")
 	loading := core.SortedKeys(s.g.opening)
 	s.serve(30, s.workers("cde", "")...)

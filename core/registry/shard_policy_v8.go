@@ -83,3 +83,5 @@ func (policyV8) loadFailed(*ballot, *session, *scope)        {}
 func (policyV8) loadSucceeded(*scope)                        {}
 func (policyV8) prepareBegan(*session, *scope)               {}
 func (policyV8) prepareSucceeded(*session, *scope)           {}
+
+func (policyV8) stillUseful(moves []*logpb.Transfer, _ int64) []*logpb.Transfer { return moves }

@@ -58,7 +58,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
 	}
-	if c.Reason == core.AskRebalance && g.policy().keepsLoading(sc) {
+	if c.Reason == core.AskRebalance && g.policy().keepsLoading(sc) && !g.mayBeSurplus(sc) {
 		return core.Refuse(core.CodeConflict, "shard %q is being opened; rebalance again when it is open", c.Scope)
 	}
 	if g.exceedsFirstStep(c, sc) {

@@ -8,8 +8,8 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// This file records since when a scope has not been served, across leaderships that did not serve it. Only monitoring reads
-// that, and no election does. It is stored because a report leaves no record, and a reader in direct mode has no past.
+// This file records since when a scope has not been served, across leaderships that did not serve it. Monitoring and plans read
+// that, but no election does. It is stored because a report leaves no record, and a reader in direct mode has no past.
 //
 // A shard whose leader reports is served from the report on. Other leaders never say that their work has begun, so they count as
 // serving unless they fail one after another.

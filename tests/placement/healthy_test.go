@@ -6,7 +6,7 @@ import (
 )
 
 // In these situations, every load succeeds. No worker may be given more than twice its fair share, and no load may be interrupted
-// at a worker that has opened others. A vacant shard must be served within five seconds plus its load.
+// at a worker that has opened others, unless it exceeds that share. A vacant shard must be served within five seconds plus its load.
 var healthy = []situation{
 	{name: "cold-start", shards: 128, short: true, script: coldStart(8, quick),
 		limits: row{most: 32, interrupted: 0, served: 5.2}},
@@ -19,7 +19,7 @@ var healthy = []situation{
 	{name: "rolling-coordinator", shards: 64, coordinator: true, script: rolling(program{load: quick}),
 		limits: row{most: 32, interrupted: 0}},
 	{name: "rolling-30s", shards: 64, script: rolling(program{load: takes(30 * time.Second)}),
-		limits: row{most: 32, interrupted: 0}},
+		limits: row{most: 32, interrupted: 6}},
 	{name: "restart-in-place-direct", shards: 64, direct: true, short: true, script: restartInPlace,
 		limits: row{most: 32, interrupted: 0, moved: 4}},
 	{name: "blue-green-5s", shards: 128, short: true, script: blueGreen(program{load: takes(5 * time.Second)}),

@@ -17,7 +17,7 @@ import (
 const (
 	tick = 100 * time.Millisecond
 	// patience bounds the wait for even shares.
-	patience = 11 * time.Minute
+	patience = 31 * time.Minute
 	// established is the age at which no release treats a worker as new.
 	established = 62 * time.Second
 )

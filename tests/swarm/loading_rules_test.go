@@ -81,7 +81,7 @@ func (g *loadLog) judge() {
 		if errors.Is(l.err, errWork) {
 			g.judgeRetry(l, g.loads[i+1:])
 		} else if l.err != nil && !l.stopping {
-			g.judgeInterruption(l)
+			g.judgeInterruption(l, g.loads[i+1:])
 		}
 	}
 }
@@ -104,10 +104,32 @@ func (g *loadLog) judgeShare(l *load, earlier []*load) {
 	}
 }
 
-func (g *loadLog) judgeInterruption(l *load) {
-	if slices.ContainsFunc(g.loads, func(other *load) bool { return other.by == l.by && other.openedBy(l.to-newsDelay) }) {
+// judgeInterruption judges a move at its start, which is when the successor began to prepare, if it did.
+func (g *loadLog) judgeInterruption(l *load, later []*load) {
+	began := l.to
+	if i := slices.IndexFunc(later, func(next *load) bool { return next.scope == l.scope }); i >= 0 && later[i].chosen >= l.from {
+		began = min(began, later[i].chosen)
+	}
+	hadOpened := slices.ContainsFunc(g.loads, func(other *load) bool { return other.by == l.by && other.openedBy(began-newsDelay) })
+	if hadOpened && !g.wasSurplus(l, began) {
 		g.breach(ruleLoadsFinish, l.scope, "%s had opened other shards, loaded this one %v, and was told: %v", l.by, l.span, l.err)
 	}
+}
+
+// wasSurplus reports whether the registry may have seen a fair share of older loads at the same worker.
+func (g *loadLog) wasSurplus(l *load, at time.Duration) bool {
+	older, candidates := 0, 0
+	for _, other := range g.loads {
+		if other != l && other.by == l.by && other.from <= l.from+newsDelay && other.to > at-newsDelay {
+			older++
+		}
+	}
+	for _, c := range g.campaigns {
+		if c.from <= at && c.to > at-g.ttl { // a dead worker counts until it is marked unresponsive
+			candidates++
+		}
+	}
+	return older > 0 && older*candidates >= g.shardCount
 }
 
 func (g *loadLog) judgeRetry(failed *load, later []*load) {

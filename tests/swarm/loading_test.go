@@ -15,6 +15,8 @@ import (
 const (
 	withSlowLoads   feature = "slow-loads"   // every shard takes seconds to load
 	withUnevenLoads feature = "uneven-loads" // one shard in eight takes far longer than the others
+	withQueuedLoads feature = "queued-loads" // each worker loads one shard at a time, and the first starts early
+	withLongPrepare feature = "long-prepare" // workers state a longer time to prepare
 )
 
 // A loadingService has healthy workers whose shards take long to load. They come and go while others are still loading, and at last
@@ -31,8 +33,8 @@ type loadingService struct {
 }
 
 func drawLoading(r *rand.Rand) mix {
-	m := mix{ttl: core.DefaultTTL, shardCount: mostShards, features: []feature{oneOf(r, withSlowLoads, withUnevenLoads)}}
-	m.draw(r, []chance{{inDirectMode, 50, ""}, {withPrepare, 40, ""}})
+	m := mix{ttl: core.DefaultTTL, shardCount: mostShards, features: []feature{oneOf(r, withSlowLoads, withUnevenLoads, withQueuedLoads)}}
+	m.draw(r, []chance{{inDirectMode, 50, ""}, {withPrepare, 40, ""}, {withLongPrepare, 50, withPrepare}})
 	return m
 }
 
@@ -40,6 +42,10 @@ func (w *world) playLoading(r *rand.Rand) {
 	defer w.finish()
 	s := &loadingService{loadLog: &loadLog{history: w.history}, w: w, r: r}
 	s.drawLoadTimes()
+	if s.has(withQueuedLoads) {
+		s.hire(1, 0)
+		time.Sleep(5 * time.Second)
+	}
 	s.hire(2+r.IntN(5), time.Second/5)
 	for range 2 {
 		s.awaitServed()
@@ -54,13 +60,16 @@ func (w *world) playLoading(r *rand.Rand) {
 
 func (s *loadingService) drawLoadTimes() {
 	s.takes, s.slowest = map[string]time.Duration{}, within(s.r, 4*time.Second, time.Minute)
-	if s.has(withPrepare) {
+	if s.has(withPrepare) && !s.has(withLongPrepare) {
 		s.slowest = min(s.slowest, core.MaxPrepare-time.Second) // a longer Prepare fails
 	}
 	for shard := range s.shardCount {
 		takes := within(s.r, s.slowest/2, s.slowest)
 		if s.has(withUnevenLoads) && s.r.IntN(8) > 0 {
 			takes = upTo(s.r, time.Second/4)
+		}
+		if s.has(withQueuedLoads) { // slowest is then the time for all shards
+			takes /= time.Duration(s.shardCount)
 		}
 		s.takes[shardScope(shard)] = takes
 	}
@@ -140,12 +149,15 @@ func (s *loadingService) awaitServed() {
 // work is the main function of a worker.
 func (s *loadingService) work(p *proc) {
 	var prepared sync.Map // by scope, when its successful Prepare began
-	o := p.options()
+	o, connections := p.options(), make(chan struct{}, 1)
+	if s.has(withLongPrepare) {
+		o.PrepareTimeout = 2 * time.Minute
+	}
 	if p.prepares {
 		o.Prepare = func(ctx context.Context, t client.Token) error {
 			began := s.now()
 			s.with(func() { s.note("%s prepares for %s", p, t.Scope) })
-			err := s.read(ctx, t.Scope)
+			err := s.read(ctx, connections, t.Scope)
 			if err == nil {
 				prepared.Store(t.Scope, began)
 			}
@@ -157,7 +169,7 @@ func (s *loadingService) work(p *proc) {
 		if began, ok := prepared.LoadAndDelete(t.Scope); ok {
 			s.with(func() { l.chosen = began.(time.Duration) })
 		} else {
-			err = s.read(ctx, t.Scope)
+			err = s.read(ctx, connections, t.Scope)
 		}
 		s.returns(l, err)
 		return err
@@ -178,10 +190,17 @@ func (s *loadingService) work(p *proc) {
 }
 
 // read reads a shard's state from the database.
-func (s *loadingService) read(ctx context.Context, scope string) error {
+func (s *loadingService) read(ctx context.Context, connections chan struct{}, scope string) error {
 	if s.databaseDown.Load() {
 		pause(ctx, time.Second/20)
 		return errWork
+	}
+	if s.has(withQueuedLoads) {
+		select {
+		case connections <- struct{}{}:
+			defer func() { <-connections }()
+		case <-ctx.Done():
+		}
 	}
 	pause(ctx, s.takes[scope])
 	return context.Cause(ctx)

@@ -29,7 +29,7 @@ const (
 	ruleGrace     rule = "a function leads for at most Grace after its context has ended"
 	ruleProgress  rule = "a context ends when Progress is overdue"
 	ruleWarm      rule = "in a handover or a deployment, the leader stops only after a successor has prepared"
-	rulePrepare   rule = "a successor prepares for at most MaxPrepare"
+	rulePrepare   rule = "a successor prepares for at most its timeout"
 	ruleWithin    rule = "a leadership ends within the time that the operator gave"
 	ruleCordoned  rule = "a cordoned scope has no leader, and calls to it fail at once"
 	ruleExits     rule = "a process runs until it is told to stop, and then exits"
@@ -73,7 +73,7 @@ const (
 // Shards that load slowly or fail.
 const (
 	ruleFairShare   rule = "while no worker fails, none is given a shard beyond twice its fair share"
-	ruleLoadsFinish rule = "a load at a worker that has opened other shards is not interrupted for being slow"
+	ruleLoadsFinish rule = "a load at a worker that has opened other shards is interrupted only if its older loads fill its share"
 	ruleRetried     rule = "a failed shard is tried again within five seconds"
 )
 

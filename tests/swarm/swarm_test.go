@@ -54,7 +54,7 @@ var worlds = []struct {
 	// spread.
 	{"release", 3, 12, drawRelease, (*world).playRelease},
 	// Healthy workers take up to a minute for every shard, or for one in eight. They are replaced, added and killed while others
-	// load, and then their database is down. Required: no worker gets over twice its share, slow loads finish, and failed shards
+	// load, and then their database is down. Required: no worker gets over twice its share, slow loads within that share finish, and failed shards
 	// are tried again within five seconds.
 	{"loading", 3, 12, drawLoading, (*world).playLoading},
 	// Up to 24 workers route calls, beside unrelated leaders and standbys. In a random order, a third of the workers die, all

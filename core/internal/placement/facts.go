@@ -16,6 +16,8 @@ type Process struct {
 	Resumed  bool // it has lost an earlier session without restarting
 	Node     bool // it is a node's own member, which does no work
 	Prepares bool
+	// PrepareTimeout is how long one preparation may take.
+	PrepareTimeout time.Duration
 
 	Shards    int // that it leads
 	Arriving  int // shards that are being handed over to it

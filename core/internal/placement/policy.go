@@ -15,7 +15,7 @@
 // The registry asks four questions:
 //
 //   - Who may take this shard? An election asks [Pool.Skips], then [Pool.Overloads], then [Worker.LeavesToOthers].
-//   - May this move start? [Worker.Admits] answers for the successor, and [Worker.KeepsLoading] for the leader.
+//   - May this move start? [Worker.Admits] answers for the successor, and [Worker.KeepsLoading] and [Pool.Surplus] for the leader.
 //   - When is the next try? [Process.PauseLeft] answers for a worker, and [RetryAfter] for a shard.
 //   - Why not? [Worker.HeldBack] answers operators.
 //

@@ -38,7 +38,7 @@ func (p *Process) PauseLeft() time.Duration {
 // NextTry returns when a process that keeps failing gets shards again, for operators. It is 0 for any other process.
 func (p *Process) NextTry() time.Duration {
 	switch {
-	case p.FailedPrepares > 1 && p.SinceFailedPrepare < firstPause+core.MaxPrepare: // the report must last while it tries again
+	case p.FailedPrepares > 1 && p.SinceFailedPrepare < firstPause+p.PrepareTimeout: // the report must last while it tries again
 		return max(p.PauseLeft(), time.Second)
 	case p.Failures > 1 && p.paused():
 		return p.PauseLeft()

@@ -63,7 +63,7 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		return
 	}
 	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.drained(b.leader(had)) || s.drainLacksRoom(had)) ||
-		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had) || b.keepsLoading(had))
+		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had) || b.refusesToMoveLoad(had))
 	if s.accepted(id, refusal{impossible || outdated || s.stepIsFull(c, had), core.CodeConflict}) {
 		s.checkAsked(c, had, sc)
 	}
@@ -129,7 +129,7 @@ func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
 		s.want(follows || x.Id != ask.Preparing, had.Spec.Id, "waits for session %d, which cannot follow", x.Id)
 	}
 	s.want(!some || !all || b.Forming || had.Lease != nil || ask.Preparing != 0, had.Spec.Id, "does not let the successor prepare: {%v}", ask)
-	s.want(ask.Preparing == 0 || ask.UntilNs == s.WallNs+int64(core.MaxPrepare), had.Spec.Id, "gives the successor another time: {%v}", ask)
+	s.want(ask.Preparing == 0 || ask.UntilNs == s.WallNs+b.timeToPrepare(b.session(ask.Preparing), had), had.Spec.Id, "gives the successor another time: {%v}", ask)
 }
 
 // checkPrepared checks the handovers that wait for the session of a command that only reports on its preparations.
@@ -144,7 +144,7 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 			s.checkPassedOver(had)
 		} else if s.calledOff(had, x) {
 			s.want(ask == nil || had.Leaving, id, "goes on with a move to a zone that is not stable: {%v}", ask)
-		} else if had.Ask.Reason == core.AskRebalance && s.Before.keepsLoading(had) {
+		} else if had.Ask.Reason == core.AskRebalance && s.Before.protectsLoad(had) {
 			s.want(ask == nil || had.Leaving, id, "goes on with a move that would interrupt a load: {%v}", ask)
 		} else if s.canFollow(x, had) && s.hasRoom(s.After, x, had) {
 			s.want(ask != nil && ask.Preparing == 0 && ask.ToMember == x.MemberId && ask.ToSession == x.Id && ask.SinceNs == s.WallNs &&

@@ -107,10 +107,48 @@ func (s *State) keepsLoading(sc *logpb.Scope) bool {
 		slices.ContainsFunc(s.Scopes, func(o *logpb.Scope) bool { return o.Leader == x.Id && sameSet(o, sc) && !o.Opening }))
 }
 
+// slowLoadRules is the first protocol version in which surplus loads move, and sessions state their time to prepare.
+const slowLoadRules = 10
+
+// fillShare reports whether such other unopened shards of the same leader and set amount to that leader's fair share.
+func (s *State) fillShare(sc *logpb.Scope, such func(*logpb.Scope) bool) bool {
+	weights := 0
+	for _, x := range s.workers(sc) {
+		weights += int(x.Weight)
+	}
+	others := s.countShards(func(o *logpb.Scope) bool {
+		return o.Fence != sc.Fence && o.Leader == sc.Leader && o.Opening && sameSet(o, sc) && such(o)
+	})
+	return s.RulesVersion >= slowLoadRules &&
+		others*weights >= int(s.leader(sc).Weight)*s.countShards(func(o *logpb.Scope) bool { return sameSet(o, sc) })
+}
+
+// refusesToMoveLoad reports whether rebalancing must not begin to move a shard, because it is being opened.
+func (s *State) refusesToMoveLoad(sc *logpb.Scope) bool {
+	return s.keepsLoading(sc) && !s.fillShare(sc, func(*logpb.Scope) bool { return true })
+}
+
+// protectsLoad is like refusesToMoveLoad, but lets a move go on that has begun.
+func (s *State) protectsLoad(sc *logpb.Scope) bool {
+	return s.refusesToMoveLoad(sc) && (sc.Ask == nil || s.RulesVersion < slowLoadRules)
+}
+
+// timeToPrepare returns how long a session may prepare for a led scope.
+func (s *State) timeToPrepare(x *logpb.Session, sc *logpb.Scope) int64 {
+	if s.RulesVersion < slowLoadRules {
+		return int64(core.MaxPrepare)
+	}
+	stated := int64(core.PrepareTimeoutOf(x.GetLabels()))
+	if within := s.drainWithin(s.leader(sc)); within != nil {
+		return min(stated, max(*within, int64(core.MaxPrepare)))
+	}
+	return stated
+}
+
 // checkLoadKept checks that rebalancing does not ask such a worker for that shard. Only an operator makes a request final.
 func (s *Step) checkLoadKept(had, sc *logpb.Scope) {
 	asks := func(a *logpb.Ask) bool { return a.GetReason() == core.AskRebalance && a.Preparing == 0 }
-	if asks(sc.Ask) && !asks(had.Ask) && !sc.Ask.Final && sc.Opening && s.Before.keepsLoading(had) {
+	if asks(sc.Ask) && !asks(had.Ask) && !sc.Ask.Final && sc.Opening && s.Before.protectsLoad(had) {
 		s.Fail(check.KeptLoadProperty, sc.Spec.Id, "revision %d interrupts the load of {%v}", s.After.Revision, sc)
 	}
 }

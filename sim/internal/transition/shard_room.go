@@ -169,7 +169,7 @@ func (s *Step) mustReceive(x *logpb.Session, sc *logpb.Scope) bool {
 
 // shards checks the next step of rebalancing, and what operators are told about shards.
 func (q queries) shards() {
-	a, taken := q.After, map[uint64][]*logpb.Scope{}
+	a, taken, moving := q.After, map[uint64][]*logpb.Scope{}, map[string]bool{}
 	plan, _ := q.g.PlanMovesAt(0, q.WallNs)
 	for _, m := range q.g.NextStep(plan, len(plan), q.WallNs) {
 		x, sc := a.session(m.ToSession), a.scope(m.Scope)
@@ -178,7 +178,8 @@ func (q queries) shards() {
 		if q.beyondStep(x, sc)+like > 0 || a.preparesMost(x, sc) || !q.hasRoom(a, x, sc) {
 			q.Fail(check.StepsProperty, m.Scope, "at revision %d, rebalancing would flood session %d with {%v}", a.Revision, x.Id, m)
 		}
-		if a.keepsLoading(sc) {
+		moving[m.Scope] = true
+		if a.keepsLoading(sc) && !a.fillShare(sc, func(o *logpb.Scope) bool { return o.Ask == nil && !moving[o.Spec.Id] }) {
 			q.Fail(check.KeptLoadProperty, m.Scope, "at revision %d, rebalancing would interrupt the load of {%v}", a.Revision, sc)
 		}
 	}
