@@ -27,6 +27,7 @@ type checks struct {
 	holders     map[string][]*member       // by scope: the members that held it after their latest step
 	owners      map[core.SessionID]*member // the members that have sent a keepalive for a session
 	heardAt     map[core.SessionID]int64   // when a keepalive last reached a replica
+	renewedAt   map[core.SessionID]int64   // when the latest keepalive was sent whose acknowledgement reached the member
 	restChanges map[string]bool            // by request id
 
 	shadow   shadow
@@ -78,8 +79,8 @@ func (w *World) expirySlack() time.Duration {
 
 func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
-		restChanges: map[string]bool{},
-		holders:     map[string][]*member{}, owners: map[core.SessionID]*member{},
+		restChanges: map[string]bool{}, renewedAt: map[core.SessionID]int64{},
+		holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
 	c.renewals, c.vacant = newLeaseRenewals(), vacancies{}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 )
 
-// failoverMeter times the failovers of a run with random faults. A failover lasts from the fault that stopped a
-// scope's leader until a running member gains the scope under a higher fence. Handovers are not counted.
+// failoverMeter times the failovers of a scenario. A failover lasts from the fault that stopped a scope's leader or
+// its renewals, until a running member gains the scope under a higher fence. Handovers are not counted.
 type failoverMeter struct {
 	w        *World
 	terms    map[string]*leaderTerm // the latest, by scope
@@ -18,10 +19,12 @@ type failoverMeter struct {
 
 // leaderTerm is one member's leadership of one scope.
 type leaderTerm struct {
-	member   *member
-	fence    uint64
-	gainedAt int64
-	failedAt int64 // never: it has not failed
+	member      *member
+	session     core.SessionID
+	fence, term uint64
+	gainedAt    int64
+	failedAt    int64 // never: it has not failed
+	releasedAt  int64 // when it ended without a failure; never: it has not
 }
 
 // trouble is a period in which a member was paused, stalled or cut off from all replicas.
@@ -45,49 +48,76 @@ func (f *failoverMeter) observe() {
 	}
 }
 
-// faultOf returns when the trouble began that can have ended a term; never: there was none.
-func (f *failoverMeter) faultOf(t *leaderTerm) int64 {
-	if p := f.troubles[t.member.index]; p.to > 0 && p.to >= f.w.Now-int64(t.member.ttl) {
+// troubleOf returns when the latest trouble of a term's leader began; never: it has had none since an instant.
+func (f *failoverMeter) troubleOf(t *leaderTerm, since int64) int64 {
+	if p := f.troubles[t.member.index]; p.to > 0 && p.to >= since {
 		return max(p.from, t.gainedAt)
 	}
 	return never
 }
 
+// faultOf returns when a term's leader was stopped from renewing its lease; never: it was not. An overdue renewal reveals a fault of
+// any kind, including one that hit only the nodes or the store.
+func (f *failoverMeter) faultOf(t *leaderTerm) int64 {
+	w, s := f.w, &f.w.scenario
+	renewedAt := w.checks.renewedAt[t.session]
+	at := f.troubleOf(t, renewedAt)
+	heartbeat := cmp.Or(s.HeartbeatInterval.D(), s.electionTimeout()/6) // an acknowledgement may wait for the next one
+	if due := renewedAt + int64(s.Epsilon.Stretch(core.KeepaliveInterval(t.member.ttl)+heartbeat)+s.roundTrip()); due < w.Now {
+		at = min(at, max(w.nemesis.began.Stopped(renewedAt, due), t.gainedAt))
+	}
+	return at
+}
+
+// replacedFor returns the fault for which the registry can have replaced a leader. A fast scope may move as its leader recovers.
+func (f *failoverMeter) replacedFor(t *leaderTerm) int64 {
+	if at := f.faultOf(t); at != never {
+		return at
+	}
+	return f.troubleOf(t, f.w.Now-int64(t.member.ttl))
+}
+
 func (f *failoverMeter) gained(m *member, token core.Token) {
 	if t := f.terms[token.Scope]; t != nil {
-		if token.Fence <= t.fence {
+		switch {
+		case token.Fence <= t.fence:
 			return
-		}
-		if t.failedAt == never {
-			t.failedAt = f.faultOf(t)
+		case t.lasts():
+			t.failedAt = f.replacedFor(t)
+		case t.failedAt == never && token.Term == t.term+1 && f.w.stats.vacatedBy[token.Scope] == core.ReasonExpired:
+			t.failedAt = min(f.faultOf(t), t.releasedAt) // the fault has kept its resignation from the registry
 		}
 		if t.failedAt != never && f.declaredSince(token.Scope, t.failedAt) {
 			f.w.stats.Failovers = append(f.w.stats.Failovers, time.Duration(f.w.Now-t.failedAt))
 		}
 	}
-	f.terms[token.Scope] = &leaderTerm{member: m, fence: token.Fence, gainedAt: f.w.Now, failedAt: never}
+	f.terms[token.Scope] = &leaderTerm{
+		member: m, session: token.Session, fence: token.Fence, term: token.Term, gainedAt: f.w.Now, failedAt: never, releasedAt: never,
+	}
 }
+
+func (t *leaderTerm) lasts() bool { return t.failedAt == never && t.releasedAt == never }
 
 func (f *failoverMeter) lost(token core.Token, reason string) {
 	t := f.terms[token.Scope]
-	if t == nil || t.fence != token.Fence || t.failedAt != never {
+	if t == nil || t.fence != token.Fence || !t.lasts() {
 		return
 	}
 	switch reason {
 	case core.ReasonExpired, lease.ReasonLeaseLapsed:
 		t.failedAt = min(f.faultOf(t), f.w.Now)
 	case lease.ReasonTaken: // without a fault, an operator took it
-		t.failedAt = f.faultOf(t)
+		t.failedAt = f.replacedFor(t)
 	}
 	if t.failedAt == never {
-		delete(f.terms, token.Scope)
+		t.releasedAt = f.w.Now
 	}
 }
 
 // ended is called when a member's process has ended.
 func (f *failoverMeter) ended(m *member) {
 	for _, t := range f.terms {
-		if t.member == m && t.failedAt == never {
+		if t.member == m && t.lasts() {
 			t.failedAt = min(f.faultOf(t), f.w.Now)
 		}
 	}
@@ -105,6 +135,9 @@ func (f *failoverMeter) finish() {
 	w, s := f.w, &f.w.scenario
 	latest := max(int64(s.Duration-s.Quiet), w.Now-int64(s.unledFor(s.longestTTL())))
 	for scope, t := range f.terms {
+		if t.lasts() && t.member.believed.lapsed(t.member) { // a paused leader does not notice that
+			t.failedAt = f.faultOf(t)
+		}
 		if t.failedAt > latest || !f.declaredSince(scope, t.failedAt) {
 			continue
 		}

@@ -1,6 +1,12 @@
 package sim
 
-import "testing"
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
 
 func TestAFailoverIsTimedFromItsFault(t *testing.T) {
 	for _, name := range []string{"member-pause", "member-crash"} {
@@ -39,5 +45,55 @@ func TestAFailoverThatOutlastsTheRunIsCounted(t *testing.T) {
 	w.After(4*sec, func() { w.network.Quality.Loss = 1000 })
 	if r := w.play(); r.Stats.Unended != s.Scopes {
 		t.Errorf("%d failovers did not end, want %d", r.Stats.Unended, s.Scopes)
+	}
+}
+
+// failoversInTrace reads a trace as a person would. Faults are far apart and nothing else moves a scope, so each later leader of a
+// scope ends a failover that began with the latest fault.
+func failoversInTrace(events []line) (all []time.Duration) {
+	gain, faultAt := regexp.MustCompile(`^\S+ gains \S+ under fence`), never
+	for _, l := range events {
+		if strings.HasPrefix(l.text, "fault: ") {
+			faultAt = l.at
+		} else if faultAt != never && gain.MatchString(l.text) {
+			all = append(all, time.Duration(l.at-faultAt))
+		}
+	}
+	return all
+}
+
+func TestTheMeterAgreesWithTheTrace(t *testing.T) {
+	for name, log := range map[string]Log{
+		"split": LogRaft, "isolate-member": LogRaft, "member-pause": LogRaft, "member-crash": LogRaft, "nodes-stand-still": LogRaft,
+		"store-pause": LogCAS, "store-restart": LogCAS,
+	} {
+		s := steady()
+		s.Uniform, s.SafetyOnly, s.Workload, s.RebalanceInterval, s.Scopes, s.FormationMembers = true, true, Workload{}, -1, 8, s.Members
+		s.Duration, s.Quiet = Duration(40*sec), Duration(sec)
+		s.Faults = []FaultRate{{Fault: name, Every: Duration(10 * sec), Min: Duration(4 * sec), Max: Duration(4 * sec), Steady: true}}
+		w := newWorld(Options{Seed: 1, Scenario: s, Log: log, Trace: true})
+		r := w.play()
+		if want := failoversInTrace(w.trace.events); len(want) == 0 || !slices.Equal(r.Stats.Failovers, want) || len(r.Violations) > 0 {
+			t.Errorf("%s: the meter has %v, and the trace %v; violations: %v", name, r.Stats.Failovers, want, r.Violations)
+		}
+	}
+}
+
+func TestAResignationThatAFaultSwallowsIsAFailover(t *testing.T) {
+	w := newWorld(scripted(t, "scopes: 1\nscript: [5s cut leader of global-control]"))
+	w.After(5*sec+100*ms, func() {
+		for _, m := range w.members {
+			m.act(m.app.resign)
+		}
+	})
+	if s := w.play().Stats; s.Resignations != 1 || len(s.Failovers) != 1 || s.Failovers[0] < 1500*ms {
+		t.Errorf("%d resignations, failovers %v; want one of about a TTL", s.Resignations, s.Failovers)
+	}
+}
+
+func TestAFaultThatALeaderSurvivedDoesNotCount(t *testing.T) {
+	r := Run(scripted(t, "scopes: 1\nscript: [5s pause leader of global-control, 5.2s heal, 6.5s kill leader of global-control]"))
+	if got := r.Stats.Failovers; len(got) != 1 || got[0] > 2200*ms {
+		t.Errorf("failovers %v; want one of at most a TTL", got)
 	}
 }

@@ -27,14 +27,15 @@ type promise struct {
 type renewal struct {
 	promise
 	number uint64
+	sentAt int64 // in true time
 }
 
 // sent notes a member's messages. lease is how long an acknowledged keepalive lets it lead.
-func (e *entitlement) sent(messages []core.MemberMessage, now core.Time, lease time.Duration) {
+func (e *entitlement) sent(messages []core.MemberMessage, at int64, now core.Time, lease time.Duration) {
 	for i := range messages {
 		if k := messages[i].Keepalive; k != nil {
 			kept := e.renewals[max(0, len(e.renewals)+1-core.MaxInFlight):]
-			e.renewals = append(kept, renewal{promise{k.Session, now.Add(lease)}, k.Number})
+			e.renewals = append(kept, renewal{promise{k.Session, now.Add(lease)}, k.Number, at})
 		}
 		if c := messages[i].Command; c != nil {
 			if e.commands == nil {
@@ -51,7 +52,7 @@ func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
 	e, ref := &m.entitled, &w.checks.reference
 	if a := message.Ack; a != nil {
 		if i := slices.IndexFunc(e.renewals, func(r renewal) bool { return r.session == a.Session && r.number == a.Number }); i >= 0 {
-			e.promised = e.renewals[i].promise
+			e.promised, w.checks.renewedAt[a.Session] = e.renewals[i].promise, e.renewals[i].sentAt
 			e.renewals = slices.Delete(e.renewals, 0, i+1)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 // onlyReleasesFail reports whether healthy workers always have room, and nothing but bad releases moves a shard.
 func (s *Scenario) onlyReleasesFail() bool {
 	w := s.Workload
-	return s.Uniform && w.OpenMax > 0 && max(w.OpenMax, w.FinishMax).D() <= sec && w == Workload{OpenMax: w.OpenMax, FinishMax: w.FinishMax} &&
+	return s.Uniform && !s.scripted() && w.OpenMax > 0 && max(w.OpenMax, w.FinishMax).D() <= sec && w == Workload{OpenMax: w.OpenMax, FinishMax: w.FinishMax} &&
 		s.Members > soundWorkers && s.Capacity+s.Zones+s.Deaf+s.FirstProtocol == 0 && s.Limits == registry.Limits{} &&
 		s.RebalanceInterval == 0 && !s.exempt() &&
 		!slices.ContainsFunc(s.Faults, func(f FaultRate) bool { return f.Fault != "bad-release" || f.Every.D() < 20*sec })

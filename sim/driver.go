@@ -7,7 +7,7 @@ import (
 )
 
 // driver decides what a world does by itself: how processes are configured, when they restart, and what is timed.
-// A scenario is played by a randomRun. The SLA study has its own driver.
+// A scenario is played by a randomRun. Scripts and the SLA study have their own drivers.
 type driver interface {
 	begin()
 	finish()

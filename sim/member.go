@@ -183,7 +183,7 @@ func (m *member) turn() {
 	m.core.Tick(now)
 	out := m.core.TakeOutput()
 	m.noteKeepalives(now, out.Messages)
-	m.entitled.sent(out.Messages, now, m.w.scenario.Epsilon.Shrink(m.ttl))
+	m.entitled.sent(out.Messages, m.w.Now, now, m.w.scenario.Epsilon.Shrink(m.ttl))
 	m.w.checks.causes.requested(out.Messages)
 	m.w.checks.checkFailuresSent(m.core, out.Messages)
 	m.w.checks.noteRestChanges(out.Messages)

@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // nemesis injects faults at random moments, and ends them all before the quiet part.
@@ -10,6 +12,7 @@ type nemesis struct {
 	w        *World
 	rng      *rand.Rand
 	over     bool // the quiet part has begun
+	began    kernel.Faults
 	undo     []func()
 	restarts int // of members in turn
 	outages  int // of the workers' own database, during which every load fails
@@ -40,6 +43,7 @@ func (n *nemesis) schedule(f FaultRate) {
 		if t := n.w.trace; t != nil && t.timeline != nil {
 			t.timeline.injected(f.Fault, min(d, n.left()))
 		}
+		n.began.Note(n.w.Now)
 		faults[f.Fault](n, d)
 		n.w.healthChanged()
 		n.schedule(f)
@@ -48,6 +52,7 @@ func (n *nemesis) schedule(f FaultRate) {
 
 // lasting makes a fault last for d: undo runs after that, or when the quiet part begins.
 func (n *nemesis) lasting(d time.Duration, undo func()) {
+	n.began.Note(n.w.Now) // it may have waited for a trigger
 	done := false
 	once := func() {
 		if !done {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -40,6 +41,21 @@ func newNetwork(w *World, size int) *network {
 // learns that if it can be reached; earlier messages of a may arrive later.
 func (n *network) disconnect(a, b *replica) {
 	n.Send(a.at, b.at, func() { b.receive(log.Input{Unreachable: a.id}) })
+}
+
+// partition cuts the links between some machines and those of the others that it affects.
+func (n *network) partition(side []endpoint, affects func(endpoint) bool) (mend func()) {
+	each := func(change func(from, to endpoint)) {
+		for other := range endpoint(n.Size) {
+			if affects(other) && !slices.Contains(side, other) {
+				for _, l := range bothWays(other, side...) {
+					change(l[0], l[1])
+				}
+			}
+		}
+	}
+	each(n.Cut)
+	return func() { each(n.Mend) }
 }
 
 // renewing notes a mishap as a session's, if there is one before the returned function is called.

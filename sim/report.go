@@ -20,6 +20,8 @@ type Report struct {
 	Simulated  time.Duration
 	Wall       time.Duration
 	Stats      Stats
+	// Incident is the timeline of a scenario with a script, as lines of text for people.
+	Incident []string `json:",omitempty"`
 }
 
 // Violated returns the first violation of one of the properties.
@@ -146,6 +148,6 @@ func (s *Stats) Missing(log Log) []string {
 func (w *World) report(wall time.Duration) Report {
 	return Report{
 		Seed: w.seed, Scenario: w.scenario.Name, Violations: w.checks.violations, Hash: w.Digest.String(),
-		Simulated: time.Duration(w.Now), Wall: wall, Stats: w.stats,
+		Simulated: time.Duration(w.Now), Wall: wall, Stats: w.stats, Incident: w.incidentLines(),
 	}
 }

@@ -82,6 +82,8 @@ type Scenario struct {
 
 	Workload Workload
 	Faults   []FaultRate
+	// Script replaces Faults by steps at fixed times, such as "15s cut node-2"; see docs/reference/simrun.md.
+	Script []string
 
 	// SafetyOnly says that the network, the disks or the faults are too bad for the liveness
 	// bounds; these are not checked then.
@@ -172,11 +174,14 @@ type FaultRate struct {
 // On reports whether the scenario can be run over a log; an error says why not.
 func (s *Scenario) On(log Log) error {
 	log = cmp.Or(log, LogRaft)
-	if log == LogDirect && (s.Name != drawnScenario().Name || len(s.Faults) > 0) {
+	if log == LogDirect && (s.Name != drawnScenario().Name || len(s.Faults) > 0 || s.scripted()) {
 		return fmt.Errorf("scenario %q describes nodes, and direct mode has none: use --log direct without --scenario", s.Name)
 	}
 	if s.only != "" && s.only != log {
 		return fmt.Errorf("scenario %q is about the log %q", s.Name, s.only)
+	}
+	if log == LogRaft && s.scriptsStore() {
+		return fmt.Errorf("scenario %q: its script needs an external store: --log cas", s.Name)
 	}
 	for _, f := range s.Faults {
 		if log == LogRaft && ofStore(f.Fault) {

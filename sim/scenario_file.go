@@ -31,7 +31,7 @@ func (r *SavedRun) YAML() ([]byte, error) { return document.YAML(*r) }
 func (s *Scenario) YAML() ([]byte, error) { return document.YAML(*s) }
 
 // LoadScenario finds a scenario by name, or reads it from a file if the name ends in .yaml, .yml or .json.
-// Fields that the file leaves out are as in the scenario "steady".
+// Fields that the file leaves out are as in the scenario "steady", but a file with a script inherits no operations.
 func LoadScenario(name string) (Scenario, error) {
 	r, err := LoadRun(name)
 	return r.Scenario, err
@@ -78,6 +78,9 @@ func parseRun(name string, data []byte) (SavedRun, error) {
 	}
 	if _, err := ParseLog(string(file.Log)); err != nil && file.Log != "" {
 		d.Reject("log", err.Error())
+	}
+	if file.Scenario.scripted() {
+		file.Scenario.useScriptDefaults(func(field string) bool { return d.Sets(prefix + field) })
 	}
 	if s := &file.Scenario; s.Quiet > s.Duration && !d.Sets(prefix+"quiet") {
 		s.Quiet = s.Duration / 2

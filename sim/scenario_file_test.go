@@ -132,6 +132,7 @@ func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
 func FuzzScenarioFile(f *testing.F) {
 	f.Add("members: 3\nfaults:\n- &a {fault: storm, every: 2s}\n- *a\n", false)
 	f.Add(`{"Scenario": {"Network": {"DelayMax": 5}}, "Report": {"Seed": 7}}`, true)
+	f.Add("script:\n- 5s cut node-1, leader of custom/1\n- 6s transfer global-control to m2\n- 7s heal node-1\n", false)
 	f.Fuzz(func(t *testing.T, text string, isJSON bool) {
 		name := map[bool]string{false: "s.yaml", true: "s.json"}[isJSON]
 		r, err := parseRun(name, []byte(text))

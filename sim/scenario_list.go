@@ -55,5 +55,5 @@ func ScenarioByName(name string) (Scenario, error) {
 }
 
 func steady() Scenario {
-	return baseline("steady", "no faults at all: members come, lead and hand over")
+	return baseline("steady", "no faults, but random transfers, cordons and retirements; some resignations feign a failure or a lapsed lease")
 }

@@ -61,6 +61,7 @@ func (s *Scenario) problems() []error {
 	s.validateWorkload(&v)
 	s.validateFaults(&v)
 	s.validateCPU(&v)
+	s.validateScript(&v)
 	return v.problems
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core/log"
@@ -44,6 +43,13 @@ var slaCauses = []slaCause{
 	{Cause{successorsNew, "Leaders are killed and restarted in quick succession, and witnesses report it."}, func(r *slaRun) func() {
 		return r.killLeader(true)
 	}},
+	{Cause{"split-leader", "A partition leaves a leader with a minority of the nodes."}, func(r *slaRun) func() {
+		return r.cutOff(append(r.minority(false), r.hitLeader().at)...)
+	}},
+	{Cause{"split-leader-and-registrar", "A partition leaves a leader with a minority of the nodes that includes the registrar."}, func(r *slaRun) func() {
+		return r.cutOff(append(r.minority(true), r.hitLeader().at)...)
+	}},
+	{Cause{"split-nodes", "A partition leaves the registrar in a minority as a leader resigns. Members reach both sides."}, (*slaRun).splitNodes},
 }
 
 // successorsNew is the cause whose faults do not wait for the cold start of the members that earlier faults have restarted.
@@ -102,27 +108,44 @@ func (r *slaRun) killRegistrar() func() {
 
 // cutOff cuts all links between some machines and the rest.
 func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
-	net, began := r.w.network, r.w.Now
-	net.silentCuts = true
-	var links [][2]endpoint
-	for other := range endpoint(net.Size) {
-		if !slices.Contains(machines, other) {
-			links = append(links, bothWays(other, machines...)...)
-		}
-	}
 	for _, at := range machines {
 		r.w.tracef("", "%s is cut off", r.nameOf(at))
 	}
-	for _, l := range links {
-		net.Cut(l[0], l[1])
+	return r.silently(r.w.network.partition(machines, func(endpoint) bool { return true }))
+}
+
+// splitNodes cuts a minority with the registrar off from the other nodes and from the store.
+func (r *slaRun) splitNodes() (repair func()) {
+	side := r.minority(true)
+	for _, at := range side {
+		r.w.tracef("", "%s is cut off from the majority", r.nameOf(at))
 	}
+	return r.silently(r.w.network.partition(side, func(at endpoint) bool { return int(at) < r.Nodes || r.zoneOf(at) == noZone }))
+}
+
+// silently keeps the senders from learning of a cut that begins now.
+func (r *slaRun) silently(mend func()) (repair func()) {
+	began := r.w.Now
+	r.w.network.silentCuts = true
 	return func() {
 		// The nodes would take hosts that keep returning sooner for busy ones, and wait longer for them.
 		r.w.RunTo(max(r.w.Now, began+int64(r.ElectionTimeout+r.HeartbeatInterval)))
-		for _, l := range links {
-			net.Mend(l[0], l[1])
+		mend()
+	}
+}
+
+// minority draws as many nodes as a majority can spare, or one of two.
+func (r *slaRun) minority(withRegistrar bool) (side []endpoint) {
+	registrar := r.w.nemesis.registrar().at
+	if withRegistrar {
+		side = append(side, registrar)
+	}
+	for _, i := range r.rng.Perm(r.Nodes) {
+		if at := endpoint(i); at != registrar && len(side) < max((r.Nodes-1)/2, 1) {
+			side = append(side, at)
 		}
 	}
+	return side
 }
 
 func (r *slaRun) nameOf(at endpoint) string {

@@ -76,6 +76,15 @@ func driveSLA(w *World, d *Deployment) *slaRun {
 	return r
 }
 
+// sdkMembers returns a driver whose clientOf and memberEnded give another driver's members the timing of the SDK.
+func (w *World) sdkMembers() driver {
+	r := &slaRun{w: w, rng: w.Source("sdk")}
+	for _, m := range w.members {
+		r.clients = append(r.clients, sdkClient{m: m, tcp: true, order: r.rng.Perm(len(w.replicas)), rng: r.rng})
+	}
+	return r
+}
+
 func (r *slaRun) separateZones() {
 	w, d := r.w, r.Deployment
 	for from := range endpoint(w.network.Size) {

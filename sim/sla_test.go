@@ -44,6 +44,7 @@ func TestEachCauseTakesAsLongAsItsTimeouts(t *testing.T) {
 		"registrar-killed": {5 * ms, 1500 * ms}, "registrar-silent": {200 * ms, 2500 * ms},
 		"leader-and-registrar": {1600 * ms, 4500 * ms}, "zone-lost": {1600 * ms, 4500 * ms},
 		"slow-disk": {100 * ms, 5 * sec}, "rolling-restart": {2 * ms, 500 * ms}, "handover": {2 * ms, 25 * ms},
+		"split-leader": lease, "split-leader-and-registrar": {1600 * ms, 4500 * ms}, "split-nodes": {200 * ms, 2500 * ms},
 		"all-replaced": lease, "successors-new": {ms, 50 * ms}, // so few shards do not wait
 	}
 	for _, log := range []Log{LogRaft, LogCAS} {

@@ -227,14 +227,14 @@ func (a *app) resign(now core.Time) {
 
 // mayLapse blames a late renewal for the end of one leadership in five.
 func (a *app) mayLapse(t core.Token) {
-	if t.Fence%5 == 0 {
+	if t.Fence%5 == 0 && !a.m.w.scenario.scripted() {
 		a.m.core.MarkLapsed(t.Scope, t.Fence)
 	}
 }
 
 // mayFail blames failed work for the end of one leadership in three. The caller must release it at once.
 func (a *app) mayFail(t core.Token) {
-	if held, holds := a.m.believes(t.Scope); holds && held.Fence == t.Fence && t.Fence%3 == 0 {
+	if held, holds := a.m.believes(t.Scope); holds && held.Fence == t.Fence && t.Fence%3 == 0 && !a.m.w.scenario.scripted() {
 		a.m.core.MarkFailed(t.Scope, t.Fence)
 		unsent := a.m.w.checks.causes.unsentFailures
 		unsent[a.m.core] = append(unsent[a.m.core], t)

@@ -25,9 +25,10 @@ func newDeterminismCommand() *cobra.Command {
 		child bool
 	)
 	cmd := &cobra.Command{
-		Use:   "determinism",
-		Short: "Check that each seed gives the same result in repeated runs and in a second process",
-		Args:  cobra.NoArgs,
+		Use:     "determinism",
+		Short:   "Check that each seed gives the same result in repeated runs and in a second process",
+		Example: "  simrun determinism --seeds 1..10",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, _, err := world.options(cmd)
 			if err != nil {

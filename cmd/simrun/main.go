@@ -30,6 +30,18 @@ const (
 	exitHarness        = 70
 )
 
+const exitCodesHelp = `
+Exit codes:
+   0  All checks passed.
+   1  A safety property was violated.
+   2  A liveness property was violated, a failover never ended, or a recovery took longer than --within.
+   3  A bound of --sla or --max-lost-leases is broken.
+   4  There were too few samples, no seed reached a required event, or a step of a script found no target.
+   5  Repeated runs of one seed differed.
+  64  The command line, configuration or scenario is invalid.
+  70  The simulator or the run's setup failed, or selftest missed a bug.
+`
+
 // gcPercent trades memory for speed: runs make much garbage and keep little.
 const gcPercent = 400
 
@@ -79,8 +91,11 @@ func ended(code int, format string, args ...any) error {
 
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "simrun",
-		Short:         "Test leader election in a deterministic simulation with injected faults",
+		Use:   "simrun",
+		Short: "Test leader election in a deterministic simulation with injected faults",
+		Example: `  simrun sla --config leaderd.yaml --sla 'failover.p99<5s'   # verify a bound
+  simrun run --scenario incident.yaml                        # play your own script; see simrun run --help
+  simrun swarm --seeds 1..100                                # search for bugs with random faults`,
 		Version:       buildinfo.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -91,6 +106,7 @@ func newCommand() *cobra.Command {
 		Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
 		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Name(), root.Version) },
 	})
+	root.SetUsageTemplate(root.UsageTemplate() + exitCodesHelp)
 	duration.ExtendFlags(root)
 	repeated.Warn(root)
 	return root

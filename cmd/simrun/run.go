@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,9 +25,12 @@ func newRunCommand() *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run one seed and report any violated property",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+		Short: "Run one seed of a scenario or a script, and report any violated property",
+		Example: `  simrun run --seed 42 --scenario registrar-churn
+  echo 'script: [15s cut node-2, 20s pause leader of global-control, 40s heal]' > incident.yaml
+  simrun run --scenario incident.yaml`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.register(cmd)
 	f.registerChecks(cmd)
@@ -63,7 +67,11 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	case f.out != "" || len(r.Violations) > 0:
 		replay = o.Replay(&r, nil)
 	}
-	printStats(out.text, &r.Stats)
+	if len(r.Incident) > 0 {
+		fmt.Fprintln(out.text, strings.Join(r.Incident, "\n"))
+	} else {
+		printStats(out.text, &r.Stats)
+	}
 	if replay.Explanation != "" {
 		fmt.Fprintln(out.text, replay.Explanation)
 	}
@@ -71,6 +79,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if len(r.Violations) > 0 { // the violation ended the run early, so a lack of evidence says nothing more
 		shared = slices.DeleteFunc(shared, func(f finding) bool { return f.code == exitUnknown })
 	}
+	printJudged(out.text, propertiesOf(&o), bounds)
 	printReasons(out.text, shared)
 	verdict := gravest(findingOf(&r, o.StopAt), gravest(shared...))
 	if f.out != "" {

@@ -31,16 +31,19 @@ type scenariosFlags struct {
 func newScenariosCommand() *cobra.Command {
 	var f scenariosFlags
 	cmd := &cobra.Command{
-		Use:   "scenarios",
-		Short: "List the scenarios or faults, or print a scenario as a file that you can edit",
-		Args:  cobra.NoArgs,
+		Use:     "scenarios",
+		Short:   "List the scenarios or faults, or print a scenario as a file that you can edit",
+		Example: "  simrun scenarios --show partitions --format yaml > mine.yaml",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			w := cmd.OutOrStdout()
 			switch {
 			case f.show != "":
 				return f.print(w)
 			case f.faults:
-				fmt.Fprintln(w, strings.Join(sim.Faults(), "\n"))
+				for _, name := range sim.Faults() {
+					fmt.Fprintf(w, "%-24s %s\n", name, faultEffects[name])
+				}
 			default:
 				for _, s := range sim.Scenarios() {
 					fmt.Fprintf(w, "%-19s %-8s %s\n", s.Name, logsOf(&s), s.About)

@@ -45,7 +45,8 @@ If a fault deposes leaders that it did not hit, the command warns and names a TT
 The files that the configuration names, such as certificates, are not needed.
 With --cores, members are workers and scopes are shards. The command then times 3 recoveries from each burst of work.`,
 		Example: `  simrun sla --config leaderd.yaml --members 200 --scopes 5000 --zones 3 --rtt 2ms --sla 'failover.p99<5s'
-  simrun sla --config leaderd.yaml --members 100 --scopes 4096 --routing --cores 0.5`,
+  simrun sla --config leaderd.yaml --members 100 --scopes 4096 --routing --cores 0.5 --max-lost-leases 0
+  simrun sla --config leaderd.yaml --cause all --sla 'failover.p99<5s'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -58,7 +59,7 @@ With --cores, members are workers and scopes are shards. The command then times 
 	flags.DurationVar(&d.LeaseDuration, "ttl", 0, "TTL of the members; by default the leaseDuration of the configuration")
 	flags.DurationVar(&d.Sync, "sync", time.Millisecond, "time of a durable write to a disk or to the external store")
 	flags.StringArrayVar(&f.sla, "sla", nil, "bound that every cause must keep, like 'failover.p99<5s' or 'deposed.max<1'; may be repeated")
-	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,zone-lost")
+	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,split-leader, or all; by default all but the partitions, split-*")
 	flags.IntVar(&f.samples, "samples", 100, "number of faults of each cause; if it is not set, more follow while a bound is undecided")
 	flags.IntVar(&f.maxSamples, "max-samples", 0,
 		fmt.Sprintf("most faults of each cause while a bound is undecided; by default --samples if that is set, or else %d",
@@ -88,7 +89,7 @@ func (f *slaFlags) run(cmd *cobra.Command) error {
 		if !cmd.Flags().Changed("samples") {
 			f.samples = recoverySamples
 		}
-		return s.timeRecovery(out, f.recovery.cpu(), f.samples)
+		return s.timeRecovery(out, &f.recovery, f.samples)
 	}
 	if err := makeOutDir(f.out); err != nil {
 		return err
@@ -148,6 +149,7 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 		settings.LeaseDuration, settings.RenewalLeadTime = ttl, ttl-core.KeepaliveInterval(ttl)
 	}
 	s := &study{settings: settings, deployment: deploymentOf(settings), bounds: bounds, seed: f.seed, jobs: f.jobs}
+	s.omitsSplits = len(f.causes) == 0 && s.deployment.Nodes > 1
 	s.ownTTL = cmd.Flags().Changed("ttl")
 	s.rounds = trimRounds(roundsOf(f.samples, f.maxSamples), bounds)
 	d := &s.deployment
@@ -165,13 +167,19 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	s.rows, err = f.rows()
+	s.rows, err = f.rows(d.Nodes)
 	return s, err
 }
 
+// allCauses is the value of --cause that also selects the partitions.
+const allCauses = "all"
+
+// isSplit reports whether a cause is a partition. Those run only on request, so that a command line keeps its verdict across releases.
+func isSplit(c sim.Cause) bool { return strings.HasPrefix(c.Name, "split-") }
+
 // rows returns an empty row for each cause that is to be measured.
-func (f *slaFlags) rows() (rows []*causeRow, err error) {
-	var names []string
+func (f *slaFlags) rows(nodes int) (rows []*causeRow, err error) {
+	names := []string{allCauses}
 	for _, c := range sim.Causes() {
 		names = append(names, c.Name)
 		named := slices.Contains(f.causes, c.Name)
@@ -179,7 +187,12 @@ func (f *slaFlags) rows() (rows []*causeRow, err error) {
 		if skipped && named {
 			return nil, fmt.Errorf("--cause zone-lost needs --zones 2 or more")
 		}
-		if named || len(f.causes) == 0 {
+		if isSplit(c) && nodes == 1 {
+			if skipped = true; named {
+				return nil, fmt.Errorf("--cause %s needs a configuration with 2 or more nodes", c.Name)
+			}
+		}
+		if named || slices.Contains(f.causes, allCauses) || len(f.causes) == 0 && !isSplit(c) {
 			rows = append(rows, &causeRow{Cause: c, skipped: skipped})
 		}
 	}

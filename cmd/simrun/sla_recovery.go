@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,9 +20,11 @@ const recoverySamples = 3
 
 // recoveryFlags make the command sla time the recovery of a sharded service.
 type recoveryFlags struct {
-	cores   float64
-	routing bool
-	within  time.Duration
+	cores      float64
+	routing    bool
+	within     time.Duration
+	maxLost    int
+	boundsLost bool // maxLost was given
 }
 
 func (f *recoveryFlags) register(cmd *cobra.Command) {
@@ -28,13 +32,17 @@ func (f *recoveryFlags) register(cmd *cobra.Command) {
 	flags.Float64Var(&f.cores, "cores", 0, "CPU cores of each node, like 0.5; estimate how fast a sharded service recovers, instead of timing failovers")
 	flags.BoolVar(&f.routing, "routing", false, "with --cores: every worker follows the routes of all shards")
 	flags.DurationVar(&f.within, "within", time.Minute, "with --cores: fail if a recovery takes longer")
+	flags.IntVar(&f.maxLost, "max-lost-leases", 0, "with --cores: fail if running workers lose more leases in one recovery; by default lost leases only cause a warning")
 }
 
 // check refuses the flags that would have no effect.
 func (f *recoveryFlags) check(cmd *cobra.Command) error {
-	unused, problem := []string{"routing", "within"}, "needs --cores"
+	if f.boundsLost = cmd.Flags().Changed("max-lost-leases"); f.maxLost < 0 {
+		return fmt.Errorf("--max-lost-leases %d: want 0 or more", f.maxLost)
+	}
+	unused, problem := []string{"routing", "within", "max-lost-leases"}, "needs --cores"
 	if cmd.Flags().Changed("cores") {
-		unused, problem = []string{"sla", "cause", "max-samples", "out", "trace"}, "cannot be combined with --cores"
+		unused, problem = []string{"sla", "cause", "max-samples", "out", "trace"}, "cannot be combined with --cores, whose bounds are --within and --max-lost-leases"
 	}
 	for _, name := range unused {
 		if cmd.Flags().Changed(name) {
@@ -59,6 +67,11 @@ type recoveryReport struct {
 	Cores     float64         `json:"cores"`
 	IdleCores float64         `json:"idleCores"`
 	Triggers  []triggerReport `json:"triggers"`
+	WithinMs  float64         `json:"withinMs"`
+	// MaxLostLeases is null without that bound.
+	MaxLostLeases *int `json:"maxLostLeases"`
+	// Warning is set if running workers lost leases.
+	Warning string `json:"warning,omitempty"`
 }
 
 type triggerReport struct {
@@ -72,8 +85,8 @@ type triggerReport struct {
 }
 
 // timeRecovery simulates some seeds with a CPU budget, and returns the error that ends the command.
-func (s *study) timeRecovery(out output, cpu sim.CPU, samples int) error {
-	d, started := &s.deployment, time.Now()
+func (s *study) timeRecovery(out output, f *recoveryFlags, samples int) error {
+	d, cpu, started := &s.deployment, f.cpu(), time.Now()
 	report := recoveryReport{Cores: float64(cpu.Millicores) / 1000, IdleCores: float64(d.IdleMillicores(cpu)) / 1000}
 	fmt.Fprintf(out.text, "%s\nCores of each node: %g, of which an idle cluster uses %g\n\n", s.describe(), report.Cores, report.IdleCores)
 	seeds, findings := s.sampleRecovery(cpu, samples)
@@ -87,11 +100,12 @@ func (s *study) timeRecovery(out output, cpu sim.CPU, samples int) error {
 		return ended(exitHarness, "cannot write the results: %v", err)
 	}
 	fmt.Fprintln(out.text, "\nThese are estimates for the cores of a 2.0 GHz Xeon, and for workers that need no CPU time. Allow twice as long.")
+	findings = append(findings, f.judge(out.text, &report)...)
 	verdict := gravest(findings...)
 	if verdict.code != exitPass {
 		fmt.Fprintf(out.text, "%s: %s\n", verdict.name, verdict.reason)
 	}
-	if verdict.code == exitLiveness {
+	if verdict.code == exitLiveness || verdict.code == exitSLA {
 		fmt.Fprintln(out.text, "Try more --cores, or a longer --ttl.")
 	}
 	report.Result, report.ExitCode = verdict.result(), verdict.code
@@ -100,6 +114,34 @@ func (s *study) timeRecovery(out output, cpu sim.CPU, samples int) error {
 	}
 	fmt.Fprintf(out.text, "triggers=%d %s wall=%v\n", len(report.Triggers), verdict.summary(), time.Since(started).Round(time.Millisecond))
 	return ended(verdict.code, "")
+}
+
+// judge prints the bounds and any warning, and adds them to the report. It returns a finding for each trigger if lost leases have a bound.
+func (f *recoveryFlags) judge(w io.Writer, report *recoveryReport) (findings []finding) {
+	leases := "no bound on lost leases (--max-lost-leases)"
+	if report.WithinMs = milliseconds(f.within); f.boundsLost {
+		report.MaxLostLeases, leases = &f.maxLost, "at most "+plural(f.maxLost, "lost lease")+" in each"
+	}
+	fmt.Fprintf(w, "judged: safety; every recovery within %v (--within); %s\n", f.within, leases)
+	var losses []string
+	for _, t := range report.Triggers {
+		if t.LostLeases > 0 {
+			losses = append(losses, fmt.Sprintf("%d after %s", t.LostLeases, t.Trigger))
+		}
+		if !f.boundsLost || t.Samples == 0 {
+			continue
+		}
+		own := finding{name: t.Trigger, class: "lost-leases"}
+		if t.LostLeases > f.maxLost {
+			own.fail(exitSLA, "--max-lost-leases %d is broken: running workers lost %s", f.maxLost, plural(t.LostLeases, "lease"))
+		}
+		findings = append(findings, own)
+	}
+	if len(losses) > 0 {
+		report.Warning = "running workers lost leases, and with them all their shards: " + strings.Join(losses, ", ")
+		fmt.Fprintln(w, "warning:", report.Warning)
+	}
+	return findings
 }
 
 func (s *study) sampleRecovery(cpu sim.CPU, samples int) ([][]sim.Recovery, []finding) {

@@ -174,6 +174,10 @@ func (s *study) printTable(w io.Writer) error {
 	if s.deployment.Scopes > core.ShardBatch {
 		fmt.Fprintln(w, "These times ignore CPU time, which matters with so many scopes. Use --cores to estimate the recovery from a burst.")
 	}
+	if s.omitsSplits {
+		fmt.Fprintln(w, "Partitions among the nodes were not measured. Add them with --cause all.")
+	}
+	printJudged(w, "safety, and that every failover ends", s.bounds)
 	s.printOtherPercentiles(w)
 	for _, row := range s.rows {
 		if row.verdict.code != exitPass {

@@ -28,6 +28,8 @@ type study struct {
 	rows       []*causeRow
 	wall       time.Duration
 
+	omitsSplits bool // by default, not by the user's choice
+
 	warning string  // empty: no healthy leader was deposed
 	advice  *advice // nil: none was needed, or none was found
 }

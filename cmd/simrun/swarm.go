@@ -21,7 +21,9 @@ func newSwarmCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "swarm",
 		Short: "Run many seeds in parallel",
-		Args:  cobra.NoArgs,
+		Example: `  simrun swarm --budget 10m
+  simrun swarm --scenario incident.yaml --seeds 1..100 --sla 'failover.p95<5s'`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, err := newOutput(cmd, world.report)
 			if err != nil {
@@ -90,6 +92,7 @@ func swarm(out output, s *sim.Swarm, bounds []bound, world *worldFlags) error {
 		missing = total.Stats.Missing(o.Log)
 	}
 	shared := judgeStats(&total.Stats, bounds, missing)
+	printJudged(w, propertiesOf(o), bounds)
 	printReasons(w, shared)
 	verdict = gravest(verdict, gravest(shared...))
 	if err := out.printRuns(all, o.StopAt, shared); err != nil {

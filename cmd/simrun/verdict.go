@@ -126,3 +126,28 @@ func printReasons(w io.Writer, findings []finding) {
 		fmt.Fprintln(w, f.reason)
 	}
 }
+
+// printJudged says what the verdict covers: what the command always checks, and the user's bounds.
+func printJudged(w io.Writer, always string, bounds []bound) {
+	parts := []string{always}
+	for _, b := range bounds {
+		parts = append(parts, b.text)
+	}
+	if len(bounds) == 0 {
+		parts = append(parts, "no --sla bound")
+	}
+	fmt.Fprintln(w, "judged:", strings.Join(parts, "; "))
+}
+
+// propertiesOf names the properties that runs check.
+func propertiesOf(o *sim.Options) string {
+	switch s := &o.Scenario; {
+	case s.CPU.Millicores > 0:
+		return "safety, and the time of each recovery"
+	case s.Clocks.Beyond:
+		return "only the safety properties that do not depend on clocks"
+	case s.SafetyOnly:
+		return "safety, but not liveness"
+	}
+	return "safety and liveness"
+}

@@ -96,8 +96,10 @@ func (c *appCopy) changed(change *lease.MemberChange) {
 	case lease.ChangeGained:
 		w.checkExclusive(t.Scope)
 		w.noteActing(c.Name, t.Session)
-		w.noteLeader(t.Scope)
+		w.noteLeader(c, t)
 		w.After(pick(c.Rand, 0, between(c.Rand, 0, 8*c.ttl)), func() { w.checkEffect(t) })
+	case lease.ChangeLost:
+		w.noteLoss(t, change.Reason)
 	case lease.ChangeSessionLost:
 		w.tracef("%s loses session %d: %s", c.Name, change.Session, change.Reason)
 		w.checkSessionLoss(c, change)

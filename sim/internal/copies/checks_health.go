@@ -9,12 +9,14 @@ const slack = 750 * ms
 
 // hurt notes that a copy has a fault until an instant.
 func (w *World) hurt(c *appCopy, until int64) {
+	w.failovers.faults.Note(w.Now)
 	c.seen.hurtTo, c.seen.excusedTo = max(c.seen.hurtTo, until), max(c.seen.excusedTo, until)
 	w.progress.anyHurtTo = max(w.progress.anyHurtTo, until)
 }
 
 // hurtAll notes that the store has a fault until an instant.
 func (w *World) hurtAll(until int64) {
+	w.failovers.faults.Note(w.Now)
 	p := &w.progress
 	p.storeHurtTo, p.anyHurtTo = max(p.storeHurtTo, until), max(p.anyHurtTo, until)
 }

@@ -18,8 +18,7 @@ const sampleEvery = 100 * ms
 type progressChecks struct {
 	byName                 map[string]*appCopy // including those that have ended
 	storeHurtTo, anyHurtTo int64
-	exitAt                 int64            // of the latest copy with a member
-	orphanedAt             map[string]int64 // by scope: when its leader died
+	exitAt                 int64 // of the latest copy with a member
 	debts                  map[debt]period
 	queuedAt, batchAt      int64 // when the current orphans began to queue, and when the latest batch was appended
 	idleFrom               int64
@@ -36,7 +35,7 @@ type debt struct {
 type period struct{ from, to int64 }
 
 func newProgressChecks() progressChecks {
-	return progressChecks{byName: map[string]*appCopy{}, orphanedAt: map[string]int64{}, debts: map[debt]period{}}
+	return progressChecks{byName: map[string]*appCopy{}, debts: map[debt]period{}}
 }
 
 // owe reports a debt if it has lasted for longer than a limit, and the copies have been able to pay it for as long.
@@ -69,7 +68,7 @@ func (w *World) sample() {
 		w.checkIdleCalls()
 	}
 	if len(w.services()) == 0 || w.primary.end == nil {
-		clear(w.progress.orphanedAt) // no failover is possible
+		clear(w.failovers.terms) // no failover is possible
 	}
 	maps.DeleteFunc(w.progress.debts, func(_ debt, p period) bool { return p.to != w.Now })
 	w.After(sampleEvery, w.sample)
@@ -195,21 +194,10 @@ func (w *World) noteExit(c *appCopy) {
 	p := &w.progress
 	if c.member != nil {
 		p.exitAt = w.Now
-		for _, h := range c.member.Held(c.now()) {
-			if c.role == service && len(w.services()) > 0 {
-				p.orphanedAt[h.Scope] = w.Now
-			}
-		}
+		w.noteDeath(c)
 	}
 	w.checkExit(c)
 	if !c.seen.orderly || c.seen.abandons {
 		w.hurt(c, w.Now)
-	}
-}
-
-func (w *World) noteLeader(scope string) {
-	if at, orphaned := w.progress.orphanedAt[scope]; orphaned {
-		w.result.Failovers = append(w.result.Failovers, w.since(at))
-		delete(w.progress.orphanedAt, scope)
 	}
 }

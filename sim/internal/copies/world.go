@@ -57,7 +57,7 @@ type Options struct {
 type Result struct {
 	Violations []check.Violation // the first of each property
 	Probes     map[string]int
-	// Failovers are the times from the death of a leader until another copy gained its scope.
+	// Failovers are the times from the fault that stopped a leader or its renewals until a copy gained its scope.
 	Failovers []time.Duration
 }
 
@@ -68,6 +68,8 @@ type World struct {
 	result  Result
 	mix     mix
 	rng     *rand.Rand // of the workload and the faults
+
+	failovers failovers
 
 	copies     []*appCopy               // that are running
 	hosts      map[string]*kernel.Clock // by boot id

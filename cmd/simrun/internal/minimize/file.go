@@ -9,8 +9,12 @@ import (
 	"github.com/omnirelay/leadership/sim"
 )
 
-// File returns a run as a YAML file without the fields that have their default values.
+// File returns a run as a YAML file without the fields that have their default values. A script changes the defaults, so
+// its file has all fields.
 func File(run *sim.SavedRun) ([]byte, error) {
+	if len(run.Scenario.Script) > 0 {
+		return run.YAML()
+	}
 	steady, err := sim.ScenarioByName("steady")
 	if err != nil {
 		return nil, err

@@ -124,6 +124,11 @@ func (s *Search) steps() []step {
 	for i, f := range now.Faults {
 		steps = append(steps, step{fmt.Sprintf("dropped the fault %s every %v", f.Fault, f.Every.D()), func(c *sim.Scenario) { c.Faults = slices.Delete(c.Faults, i, i+1) }})
 	}
+	for i, line := range now.Script {
+		if len(now.Script) > 1 { // a run without a script has other members
+			steps = append(steps, step{"dropped the step " + line, func(c *sim.Scenario) { c.Script = slices.Concat(c.Script[:i], c.Script[i+1:]) }})
+		}
+	}
 	for _, size := range sizes {
 		n := *size.of(now)
 		for _, fewer := range slices.Compact([]int{size.least, max(n/2, size.least), n - 1}) {
