@@ -97,3 +97,26 @@ func TestAFaultThatALeaderSurvivedDoesNotCount(t *testing.T) {
 		t.Errorf("failovers %v; want one of at most a TTL", got)
 	}
 }
+
+// Direct mode has no scripts, so this searches its random runs for a leader that is replaced during a pause.
+func TestDirectModeTimesAPausedLeaderFromItsPause(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it plays several seeds")
+	}
+	for seed := range uint64(30) {
+		history := &trace{}
+		r := newDirectRun(&Options{Seed: seed, Scenario: drawnScenario(), Log: LogDirect}, history).play()
+		leaders, pausedAt := map[string]string{}, map[string]int64{}
+		for _, l := range history.events {
+			if name, _, paused := strings.Cut(l.text, " is paused for "); paused {
+				pausedAt[name] = l.at
+			} else if name, _, gains := strings.Cut(l.text, " gains "); gains {
+				if at, paused := pausedAt[leaders[l.about]]; paused && slices.Contains(r.Stats.Failovers, time.Duration(l.at-at)) {
+					return
+				}
+				leaders[l.about] = name
+			}
+		}
+	}
+	t.Error("no failover was timed from a pause")
+}

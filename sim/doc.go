@@ -18,7 +18,7 @@
 //
 // # Add a fault
 //
-//  1. Write a method of nemesis, name it in faults, and end the fault with lasting.
+//  1. Write a method of nemesis, name it in faults, describe it in cmd/simrun/faults.go, and end the fault with lasting.
 //  2. If it may delay elections, make checks_health.go notice it. Liveness is checked only for healthy parts of the world.
 //     Each exemption of ElectionSLA is in checks_exemptions.go, and must quote docs/start/guarantees.md.
 //  3. Add it to a feature. To hit a brief moment, wait for it as nemesis_triggers.go does.
@@ -47,7 +47,7 @@
 //   - Old nodes are today's code with a lower protocol version.
 //   - Disks are not damaged, wiped or rolled back in a seed that changes its nodes. A rollback that loses votes is not mixed
 //     with other disk faults, and no majority is rolled back.
-//   - A node may learn at once that its link is cut. Only simrun sla keeps a vanished host silent, and it omits
+//   - A node may learn at once that its link is cut. Only scripts and simrun sla keep a vanished host silent, and sla omits
 //     checks_ports.go.
 //   - Only throttled nodes measure their lag, and members ignore notices of overload. LoneLag checks the notices instead.
 //   - Grants are not checked, and one call assigns at most eight scopes.

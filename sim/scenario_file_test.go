@@ -118,14 +118,11 @@ func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
 			t.Errorf("docs/reference/simrun.md does not describe %s", name)
 		}
 	}
-	guide, err := os.ReadFile("../docs/reference/simrun.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, example, _ := strings.Cut(string(guide), "```yaml\n")
-	example, _, _ = strings.Cut(example, "```")
-	if _, err := parseRun("example.yaml", []byte(example)); err != nil {
-		t.Error(err)
+	for _, example := range strings.Split(string(page), "```yaml\n")[1:] {
+		example, _, _ = strings.Cut(example, "```")
+		if _, err := parseRun("example.yaml", []byte(example)); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -120,5 +121,19 @@ func TestRandomScriptsKeepEveryProperty(t *testing.T) {
 				t.Errorf("seed %d on %s: %v\n%s", seed, o.Log, v, file)
 			}
 		}
+	}
+}
+
+// Names and times in the timeline change with every change to core, so only its wording is compared.
+func TestTheReadmeShowsWhatItsScriptPrints(t *testing.T) {
+	readme, err1 := os.ReadFile("../README.md")
+	file, err2 := os.ReadFile("../examples/incident.yaml")
+	if err1 != nil || err2 != nil || !strings.Contains(string(readme), string(file)) {
+		t.Fatal("README.md must quote examples/incident.yaml", err1, err2)
+	}
+	numbers := regexp.MustCompile(`[\d.]+`)
+	got := strings.Join(Run(scripted(t, string(file))).Incident, "\n")
+	if got == "" || !strings.Contains(numbers.ReplaceAllString(string(readme), "N"), numbers.ReplaceAllString(got, "N")) {
+		t.Errorf("README.md does not show\n%s", got)
 	}
 }

@@ -23,8 +23,9 @@ func newSelftestCommand() *cobra.Command {
 		hunt string
 	)
 	cmd := &cobra.Command{
-		Use:   "selftest [PLANT...]",
-		Short: "Inject each known bug, or the named ones, and check that the simulator catches it",
+		Use:     "selftest [PLANT...]",
+		Short:   "Inject each known bug, or the named ones, and check that the simulator catches it",
+		Example: "  simrun selftest ignore-drift",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			w := cmd.OutOrStdout()
 			if hunt != "" {
