@@ -17,7 +17,7 @@ type replyWindow struct {
 }
 
 func newReplyWindow(state *logpb.State) replyWindow {
-	w := replyWindow{state: state, byRequest: map[string]*logpb.Reply{}, limit: core.MaxReplies}
+	w := replyWindow{state: state, byRequest: make(map[string]*logpb.Reply, len(state.Replies)), limit: core.MaxReplies}
 	for _, r := range state.Replies {
 		w.byRequest[r.RequestId] = r
 	}

@@ -23,7 +23,7 @@ type jobTable struct {
 
 func newJobTable(state *logpb.State) jobTable {
 	return jobTable{
-		state: state, at: map[string]int{}, limit: core.MaxJobBytes, keys: core.MaxJobKeys,
+		state: state, at: make(map[string]int, len(state.Jobs)), limit: core.MaxJobBytes, keys: core.MaxJobKeys,
 		groups: jobGroups{byMember: map[string]int{}, byPrefix: map[string]int{}},
 	}
 }

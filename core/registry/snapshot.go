@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -100,35 +101,54 @@ func EncodeSnapshot(s *logpb.State) ([]byte, error) {
 
 // DecodeSnapshot is the inverse of EncodeSnapshot, except for the omitted labels.
 func DecodeSnapshot(data []byte) (*logpb.State, error) {
+	s, _, err := decodeSnapshot(data)
+	return s, err
+}
+
+// decodeSnapshot also returns the encoding of the state.
+func decodeSnapshot(data []byte) (*logpb.State, []byte, error) {
 	snapshot, s := &logpb.Snapshot{}, &logpb.State{}
-	if err := proto.Unmarshal(data, snapshot); err != nil {
-		return nil, fmt.Errorf("the snapshot does not decode: %w", err)
+	// The state comes first, and Unmarshal would copy its megabytes.
+	stateField := snapshot.ProtoReflect().Descriptor().Fields().ByName("state").Number()
+	if rest, ok := bytes.CutPrefix(data, protowire.AppendTag(nil, stateField, protowire.BytesType)); ok {
+		if state, n := protowire.ConsumeBytes(rest); n > 0 {
+			snapshot.State, data = state, rest[n:]
+		}
+	}
+	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(data, snapshot); err != nil {
+		return nil, nil, fmt.Errorf("the snapshot does not decode: %w", err)
 	}
 	if hash := sha256.Sum256(snapshot.State); !bytes.Equal(hash[:], snapshot.Hash) {
-		return nil, errors.New("the snapshot is damaged: its hash does not match")
+		return nil, nil, errors.New("the snapshot is damaged: its hash does not match")
 	}
 	if err := proto.Unmarshal(snapshot.State, s); err != nil {
-		return nil, fmt.Errorf("the state in the snapshot does not decode: %w", err)
+		return nil, nil, fmt.Errorf("the state in the snapshot does not decode: %w", err)
 	}
-	return s, nil
+	return s, snapshot.State, nil
 }
 
 // ReadSnapshot restores a registry from an encoded snapshot.
 func ReadSnapshot(data []byte, maxVersion uint32) (*Registry, error) {
-	s, err := DecodeSnapshot(data)
+	s, encoded, err := decodeSnapshot(data)
 	if err != nil {
 		return nil, err
 	}
-	return Restore(s, maxVersion)
+	own := schema{message: s.ProtoReflect().Descriptor()}
+	return restoreState(s, maxVersion, own.knows(encoded))
 }
 
 // Restore returns a registry with the given state and takes ownership of it. It fails if a newer
 // build wrote the state or if the state is inconsistent.
 func Restore(s *logpb.State, maxVersion uint32) (*Registry, error) {
+	return restoreState(s, maxVersion, false)
+}
+
+// restoreState searches the state for unknown fields unless they are all known already.
+func restoreState(s *logpb.State, maxVersion uint32, known bool) (*Registry, error) {
 	if s.Format != stateFormat {
 		return nil, fmt.Errorf("snapshot format %d; this build reads format %d", s.Format, stateFormat)
 	}
-	if hasUnknown(s.ProtoReflect()) {
+	if !known && hasUnknown(s.ProtoReflect()) {
 		return nil, fmt.Errorf("the snapshot at revision %d has fields or values that this build does not know: a newer build wrote it", s.Revision)
 	}
 	if s.NextFence == 0 || s.NextSession == 0 || s.NextAuditSeq == 0 {

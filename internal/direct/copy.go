@@ -115,6 +115,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
+	defer c.contact.SetLoading(false)
 	if err := c.start(ctx, o); err != nil {
 		_ = c.Client.Close() // it has no session yet
 		c.contact.SetFailing(true)
@@ -145,6 +146,7 @@ func (c *Copy) start(ctx context.Context, o Options) (err error) {
 	if err := c.awaitReady(ctx); err != nil {
 		return err
 	}
+	c.store.started.Store(true)
 	c.front, err = c.newFront(o)
 	return err
 }
@@ -166,7 +168,9 @@ func (c *Copy) awaitReady(ctx context.Context) error {
 			return context.Cause(c.life)
 		case <-ctx.Done():
 			var reason string
-			if c.host.Stalled() == nil { // until its first iteration, the loop counts the wait for a connection as a stall
+			if c.contact.Loading() {
+				reason = "the store has answered, but this process is still loading the registry; allow it more time or CPU"
+			} else if c.host.Stalled() == nil { // until its first iteration, the loop counts the wait for a connection as a stall
 				reason = c.status().NotReadyReason
 			}
 			return fmt.Errorf("%s: %w", cmp.Or(c.store.trouble(), reason, "the store did not answer in time"), ctx.Err())

@@ -22,6 +22,7 @@ type watchedStore struct {
 	logger   *slog.Logger
 	unusable chan error // holds the first reason why waiting cannot help
 
+	started      atomic.Bool // the copy has read the registry once
 	beforeAppend atomic.Pointer[func()]
 
 	mu            sync.Mutex
@@ -67,7 +68,11 @@ func (s *watchedStore) Do(ctx context.Context, c *store.Call) *store.Reply {
 	if before := s.beforeAppend.Load(); before != nil && c.Append != nil {
 		(*before)()
 	}
+	s.contact.SetLoading(false)
 	r := s.conn.Do(ctx, c)
+	if c.Fetch != nil && (r.Snapshot != nil || len(r.Entries) > 0 && !s.started.Load()) {
+		s.contact.SetLoading(true) // until the next call, or the end of the start
+	}
 	if ctx.Err() == nil && (c.Fetch != nil || c.Append != nil || c.Renew != nil) {
 		s.note(c.Fetch != nil, r)
 	}

@@ -27,6 +27,7 @@ type Contact struct {
 	epoch   time.Time
 	until   atomic.Int64 // nanoseconds after epoch
 	failing atomic.Bool
+	loading atomic.Bool
 }
 
 // NewContact returns the contact of a process that is about to connect, and expects an answer within [Silence].
@@ -50,6 +51,18 @@ func (c *Contact) SetFailing(failing bool) {
 	}
 }
 
+// SetLoading reports whether this process is busy with the registry's latest answer. Meanwhile the registry owes it none, so its
+// silence counts only from the end of the loading.
+func (c *Contact) SetLoading(loading bool) {
+	if c != nil && c.loading.Load() != loading {
+		c.Heard() // first, so that nobody sees silence in between
+		c.loading.Store(loading)
+	}
+}
+
+// Loading returns the latest value of [Contact.SetLoading].
+func (c *Contact) Loading() bool { return c != nil && c.loading.Load() }
+
 func (c *Contact) expect(within time.Duration) {
 	if c == nil || c.failing.Load() {
 		return
@@ -65,6 +78,9 @@ func (c *Contact) expect(within time.Duration) {
 func (c *Contact) Remaining() time.Duration {
 	if c == nil || c.failing.Load() {
 		return 0
+	}
+	if c.Loading() {
+		return Silence
 	}
 	return max(time.Duration(c.until.Load())-time.Since(c.epoch), 0)
 }
