@@ -15,15 +15,30 @@
 //		return bill(ctx, t.Fence)
 //	})
 //
-// Direct mode needs no nodes. Open the database with one of these packages, and call Run, Once or OncePer on
+// Direct mode needs no nodes. Open the database with one of these packages, and call Run, Once, OncePer or Leader on
 // the [client.Client] that it returns:
 //
 //   - PostgreSQL: [github.com/omnirelay/leadership/adapters/direct/pgdirect]
 //   - etcd: [github.com/omnirelay/leadership/adapters/direct/etcddirect]
 //   - Redis: [github.com/omnirelay/leadership/adapters/direct/redisdirect]
 //
-// Use package [client] to set options or to lead several scopes, and package
-// [github.com/omnirelay/leadership/leadershiptest] to test your code.
+// # Which package to import
+//
+// Each entry ends with an example to run in a clone. The first three need the cluster of "make run".
+//
+//   - A leader: this package's [Run], and [Leader] to ask who leads. For options or several scopes, use
+//     [github.com/omnirelay/leadership/adapters/client]. Try "go run ./examples/leader".
+//   - A job: this package's [Once] and [OncePer], or the same client. Try "go run ./examples/job".
+//   - Shards, spread over your workers: [github.com/omnirelay/leadership/adapters/shards]. Try "go run ./examples/orders".
+//   - A guard, with which your service or database refuses a former leader: [github.com/omnirelay/leadership/adapters/fence]
+//     and its subpackages. Try "go test -v -run Example ./adapters/fence".
+//   - A node inside your program, instead of leaderd: [github.com/omnirelay/leadership/adapters/node].
+//     Try "go test -v -run Example ./adapters/node".
+//   - The core, over your own network, disk and clock: [github.com/omnirelay/leadership/core/replica], with
+//     [github.com/omnirelay/leadership/wire/codec] for its messages. Try "go -C examples/core run .".
+//
+// Test your code with [github.com/omnirelay/leadership/leadershiptest]. You need no package whose comment says that it is not for
+// use outside this module.
 package leadership
 
 import (
@@ -73,6 +88,17 @@ func Once(ctx context.Context, scope, key string, f func(ctx context.Context, t 
 // period in which it is called. Periods are counted from the Unix epoch: 24 hours begin at midnight UTC.
 func OncePer(ctx context.Context, scope string, period time.Duration, f func(ctx context.Context, t Token) error) (ran bool, err error) {
 	return withClient(func(c *client.Client) (bool, error) { return c.OncePer(ctx, client.Scope{ID: scope}, period, f) })
+}
+
+// Leader returns the token of a scope's current leader, or false if it has none. It finds the cluster as [Run] does, and needs
+// only a credential for reading. Each call connects again, so use [client.Client.Leader] for frequent calls, and in direct mode.
+// That method has the details.
+func Leader(ctx context.Context, scope string) (t Token, led bool, err error) {
+	led, err = withClient(func(c *client.Client) (led bool, err error) {
+		t, led, err = c.Leader(ctx, scope)
+		return led, err
+	})
+	return t, led, err
 }
 
 func withClient(job func(*client.Client) (bool, error)) (ran bool, err error) {

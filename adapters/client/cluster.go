@@ -168,24 +168,27 @@ func (c *Cluster) Member() transport.Files {
 	return files
 }
 
-// locate finds the cluster and who this process is, as far as neither was told.
-func (o *Options) locate() error {
+// locate finds the cluster and who this process is, as far as neither was told. lack is the result of useCredential.
+func (o *Options) locate() (lack string, err error) {
 	var witnessInFile string
 	defer func() { o.findWitness(witnessInFile) }()
 	if len(o.Endpoints) == 0 {
 		c, err := FindCluster("")
 		if err != nil {
-			return err
+			return "", err
 		}
 		if c == nil {
-			return fmt.Errorf("no cluster found: Options.Endpoints is empty and there is no cluster file; "+
+			return "", fmt.Errorf("no cluster found: Options.Endpoints is empty and there is no cluster file; "+
 				"start a local cluster with `make run` or `leaderd dev`, set %s to a cluster file, or install a readable %s",
 				ClusterVariable, SystemCluster)
 		}
 		o.Endpoints, witnessInFile = c.Endpoints(), c.Witness
 		if o.TLS == (transport.Files{}) {
-			o.useCredential(c)
+			lack = o.useCredential(c)
 		}
 	}
-	return o.findMember()
+	if lack != "" {
+		return lack, nil
+	}
+	return "", o.findMember()
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/adapters/watched"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/trust/tokenfile"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -28,15 +30,49 @@ func (c *Client) MemberID() string {
 // campaigns reports whether the client can be a member.
 func (o *Options) campaigns() bool { return o.MemberID != "" || o.learnsMember }
 
-// useCredential takes the member's credential from a cluster file.
-func (o *Options) useCredential(c *Cluster) {
+// useCredential takes the member's credential from a cluster file. If there is none, and none in the options, it takes the
+// reader's, and returns what the file lacks.
+func (o *Options) useCredential(c *Cluster) (lack string) {
 	if o.TokenFile != "" {
 		o.TLS.CA = c.CA
-		return
+		return ""
 	}
 	o.TLS = c.Member()
 	if own := c.Clients["member"]; own != nil && o.Bearer == nil {
 		o.TokenFile = own.TokenFile
+	}
+	if o.TLS != (transport.Files{CA: c.CA}) || o.TokenFile != "" || o.Bearer != nil || o.Dial != nil {
+		return ""
+	}
+	return o.useReader(c)
+}
+
+// useReader leaves the client without a credential if it cannot use clients.read, because the nodes may allow anonymous reads.
+func (o *Options) useReader(c *Cluster) (lack string) {
+	reader := cmp.Or(c.Clients["read"], &ClusterClient{})
+	if *reader == (ClusterClient{}) {
+		return fmt.Sprintf("no credential found in the cluster file %s; add clients.member, or clients.read for reading", c.Path)
+	}
+	files := transport.Files{CA: c.CA, Cert: reader.Cert, Key: reader.Key}
+	var certErr, tokenErr error
+	if reader.Cert != "" || reader.Key != "" {
+		_, certErr = transport.LoadCertificates(files, nil)
+	}
+	if reader.TokenFile != "" {
+		_, tokenErr = watched.OpenToken(reader.TokenFile, slog.New(slog.DiscardHandler))
+	}
+	if err := cmp.Or(certErr, tokenErr); err != nil {
+		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v", c.Path, err)
+	}
+	o.TLS, o.TokenFile = files, reader.TokenFile
+	return fmt.Sprintf("the cluster file %s has a credential only for reading; add clients.member to lead a scope or run a job", c.Path)
+}
+
+// explaining adds what the cluster file lacks to the nodes' refusals.
+func (dial Dialer) explaining(lack string) Dialer {
+	return func(endpoint string) (Conn, error) {
+		conn, err := dial(endpoint)
+		return tokenfile.WithNote(conn, lack), err
 	}
 }
 

@@ -12,6 +12,8 @@ export interface Cluster {
   key?: string | undefined
   tokenFile?: string | undefined
   witness?: string | undefined
+  /** Says that the file has no credential for a member, if so. */
+  lack?: string | undefined
 }
 
 interface ClusterFile {
@@ -41,16 +43,20 @@ export function readCluster(path?: string): Cluster {
     file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
     const status = statSync(file)
     if (!status.isFile() || status.size > maxBytes) throw new Error('it is not a regular file of at most 1 MiB')
-    return parse(new TextDecoder().decode(readFileSync(file)), dirname(file)) // the decoder drops a byte order mark
+    return parse(new TextDecoder().decode(readFileSync(file)), file) // the decoder drops a byte order mark
   } catch (cause) {
-    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients.member: ${messageOf(cause)}`, { cause })
+    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${messageOf(cause)}`, { cause })
   }
 }
 
-function parse(text: string, directory: string): Cluster {
+function parse(text: string, file: string): Cluster {
   const { nodes, ca, clients, witness } = JSON.parse(text) as ClusterFile
-  const beside = (name?: string): string | undefined => name ? resolve(directory, name) : undefined
-  const client = clients?.member ?? clients?.read // a program that only watches needs no member's certificate
+  const beside = (name?: string): string | undefined => name ? resolve(dirname(file), name) : undefined
+  const [member, reader] = [clients?.member, clients?.read].map(own => own?.cert || own?.key || own?.tokenFile ? own : undefined)
+  const client = member ?? reader
+  const lack = reader
+    ? `the cluster file ${file} has a credential only for reading; add clients.member to lead a scope or run a job`
+    : `no credential found in the cluster file ${file}; add clients.member, or clients.read for reading`
   return {
     endpoints: nodes.flatMap(node => node.http ? [node.http] : []),
     ca: beside(ca),
@@ -58,6 +64,7 @@ function parse(text: string, directory: string): Cluster {
     key: beside(client?.key),
     tokenFile: beside(client?.tokenFile),
     witness: witness === 'off' ? witness : beside(witness),
+    lack: member ? undefined : lack,
   }
 }
 

@@ -241,11 +241,12 @@ export class Nodes {
 }
 
 /** Returns a response with status 200, and throws the problem that any other describes. */
-export async function accepted(response: Answer, { tokenFile }: Settings): Promise<Answer> {
+export async function accepted(response: Answer, { tokenFile, lack }: Settings): Promise<Answer> {
   if (response.status === 200) return response
   const { code, detail = '', field }: { code?: unknown, detail?: string, field?: string } = await readJson(response)
   if (typeof code !== 'string' || response.status === 408) throw new Error(`status ${response.status} ${detail}`)
-  const origin = tokenFile && ['unauthenticated', 'denied'].includes(code) ? `; the token is from the file ${tokenFile}` : ''
+  const note = tokenFile ? `the token is from the file ${tokenFile}` : lack
+  const origin = note && ['unauthenticated', 'denied'].includes(code) ? `; ${note}` : ''
   const refusal = new Refused(code, detail + origin, field)
   if (code === 'overloaded') retryAfter.set(refusal, response.headers['retry-after'])
   throw refusal

@@ -41,6 +41,8 @@ export class Settings {
   /** It is equal for clients that can share their sessions and connections. */
   readonly key: string
   readonly tokenFile: string | undefined
+  /** Why the cluster file lets this client only read, if so. The nodes may allow that without a credential. */
+  readonly lack: string | undefined
   /** Whether a node has accepted the credential. */
   accepted = false
   readonly #options: ClientOptions
@@ -58,7 +60,9 @@ export class Settings {
     this.process = processName(options.process)
     const cluster: Cluster = this.store || options.endpoints && !options.cluster ? { endpoints: [] } : readCluster(options.cluster)
     this.urls = this.store ? [new URL('http://child')] : parseEndpoints(options.endpoints ?? cluster.endpoints)
-    const { cert, key, tokenFile } = options.cert || options.key || options.bearer || options.tokenFile ? options : cluster
+    const hasOwn = Boolean(options.cert || options.key || options.bearer || options.tokenFile)
+    const { cert, key, tokenFile } = hasOwn ? options : cluster
+    this.lack = hasOwn ? undefined : cluster.lack
     if (tokenFile && options.bearer) throw new TypeError('both bearer and tokenFile are set; set only one of them')
     if (!cert !== !key) throw new TypeError('only one of cert and key is set; set both, or use a bearer token')
     this.#files = { ca: options.ca ?? cluster.ca, cert, key }

@@ -1,11 +1,23 @@
 import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
-import { lead, watch } from '@omnirelay/leadership'
+import { lead, leader, once, watch } from '@omnirelay/leadership'
 import { api, cluster } from './cluster.mjs'
 import { start, until } from './support.mjs'
 
 export default function () {
+  it('uses clients.read only for reading, and names a cluster file without a credential', async () => {
+    const directory = dirname(dirname(cluster.ca)), options = { cluster: join(directory, 'reader.json') }
+    const whole = JSON.parse(readFileSync(join(directory, 'cluster.json')))
+    writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: { read: whole.clients.read } }))
+    await lead('read/lock', async lease => assert.equal((await leader('read/lock', options)).fence, lease.fence), { ttl: 60_000 })
+    await assert.rejects(once('read/job', 'key', () => {}, options), /reader.json has a credential only for reading/)
+    await assert.rejects(leader('read/lock', { ...options, bearer: 'wrong' }), { code: 'unauthenticated' })
+    writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: {} }))
+    await assert.rejects(leader('read/lock', options), /no credential found in the cluster file .*reader.json/)
+  })
+
   it('leaves its connections when a certificate that is due has been renewed', async t => {
     const cwd = dirname(cluster.ca), stop = new AbortController()
     const issue = async valid => {

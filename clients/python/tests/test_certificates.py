@@ -1,6 +1,7 @@
-"""Connections follow a renewed certificate before the old one expires."""
+"""Connections follow a renewed certificate before the old one expires, and a reader's certificate only reads."""
 
 import contextlib
+import json
 import subprocess
 
 import leadership
@@ -31,3 +32,19 @@ class CertificateTest(Case):
             issue("60d")
             until(lambda: not warns(), "the end of the warning")
             lease.check()
+
+    @needs_nodes
+    def test_a_cluster_file_for_reading(self) -> None:
+        whole, path = json.loads(cluster().path.read_text()), cluster().path.with_name("reader.json")
+        path.write_text(json.dumps({**whole, "clients": {"read": whole["clients"]["read"]}}))
+        with leadership.lead("read", ttl=60) as lease, contextlib.closing(leadership.watch("read", cluster=path)) as events:
+            leader = leadership.leader("read", cluster=path)
+            self.assertEqual(leader and leader.fence, lease.fence)
+            next(events)
+        with self.assertRaisesRegex(ValueError, "reader.json has a credential only for reading"):
+            leadership.once("read", "key", lambda _: None, cluster=path)
+        with self.assertRaises(leadership.Refused):  # the caller's own credential comes first
+            leadership.leader("read", cluster=path, bearer="wrong")
+        path.write_text(json.dumps({**whole, "clients": {}}))
+        with self.assertRaisesRegex(ValueError, "no credential found in the cluster file .*reader.json"):
+            leadership.leader("read", cluster=path)

@@ -1,4 +1,4 @@
-// Package tokenfile tells users which file a refused bearer token came from, which a node cannot know.
+// Package tokenfile tells users which file a refused bearer token came from, or which file lacks a credential. A node cannot know that.
 package tokenfile
 
 import (
@@ -11,12 +11,21 @@ import (
 )
 
 // Explain adds the path, if any, to a node's refusal of the caller, and keeps its code and details. It returns other errors unchanged.
-func Explain(err error, path string) error {
-	if code := status.Code(err); path == "" || code != codes.Unauthenticated && code != codes.PermissionDenied {
+func Explain(err error, path string) error { return addNote(err, origin(path)) }
+
+func origin(path string) string {
+	if path == "" {
+		return ""
+	}
+	return "the token is from the file " + path
+}
+
+func addNote(err error, note string) error {
+	if code := status.Code(err); note == "" || code != codes.Unauthenticated && code != codes.PermissionDenied {
 		return err
 	}
 	refusal := status.Convert(err).Proto()
-	refusal.Message += "; the token is from the file " + path
+	refusal.Message += "; " + note
 	return status.ErrorProto(refusal)
 }
 
@@ -27,35 +36,38 @@ type Conn interface {
 }
 
 // Wrap applies [Explain] to all errors of a connection, unless path is empty.
-func Wrap(conn Conn, path string) Conn {
-	if path == "" {
+func Wrap(conn Conn, path string) Conn { return WithNote(conn, origin(path)) }
+
+// WithNote is like [Wrap], but adds any text.
+func WithNote(conn Conn, note string) Conn {
+	if note == "" {
 		return conn
 	}
-	return &tokenConn{conn, path}
+	return &tokenConn{conn, note}
 }
 
 type tokenConn struct {
 	Conn
-	path string
+	note string
 }
 
 func (c *tokenConn) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
-	return Explain(c.Conn.Invoke(ctx, method, args, reply, options...), c.path)
+	return addNote(c.Conn.Invoke(ctx, method, args, reply, options...), c.note)
 }
 
 func (c *tokenConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := c.Conn.NewStream(ctx, desc, method, options...)
 	if err != nil {
-		return nil, Explain(err, c.path)
+		return nil, addNote(err, c.note)
 	}
-	return &tokenStream{stream, c.path}, nil
+	return &tokenStream{stream, c.note}, nil
 }
 
 type tokenStream struct {
 	grpc.ClientStream
-	path string
+	note string
 }
 
 func (s *tokenStream) RecvMsg(m any) error {
-	return Explain(s.ClientStream.RecvMsg(m), s.path)
+	return addNote(s.ClientStream.RecvMsg(m), s.note)
 }

@@ -27,9 +27,11 @@ _MAX_ENDPOINTS = 64
 
 
 class Cluster:
-    def __init__(self, options: ClusterOptions) -> None:
+    def __init__(self, options: ClusterOptions, *, only_reads: bool = False) -> None:
         found = {} if "endpoints" in options else _read_file(options.get("cluster"))
         self._bearer = options.get("bearer")
+        if only_reads and not (self._bearer or options.get("cert") or "cert" in found or "token_file" in found):
+            found = {**found, **found.get("reader", {})}
         if token_file := options.get("token_file"):
             if self._bearer:
                 raise ValueError("both bearer and token_file are set; pass only one of them")
@@ -43,7 +45,7 @@ class Cluster:
         self._key: Path | None = options.get("cert_key") if "cert" in options else found.get("key")
         self.witness: str | None = found.get("witness")
         if not (self._cert or self._bearer):
-            raise ValueError("no credential found; pass cert and cert_key, token_file or bearer, or add one to the cluster file")
+            raise ValueError(_lack_of(found))
         urls = options["endpoints"] if "endpoints" in options else found["endpoints"]
         if isinstance(urls, str) or not 0 < len(urls) <= _MAX_ENDPOINTS:
             raise ValueError(f"invalid endpoints {masked(repr(urls)):.200}; give a list of 1 to {_MAX_ENDPOINTS} https URLs")
@@ -140,6 +142,15 @@ class _TokenFile:
         return token
 
 
+def _lack_of(found: Json) -> str:
+    instead = "pass cert and cert_key, token_file or bearer"
+    if not found:
+        return f"no credential found; {instead}"
+    if found["reader"]:
+        return f"the cluster file {found['path']} has a credential only for reading; add clients.member, or {instead}"
+    return f"no credential found in the cluster file {found['path']}; add clients.member, or clients.read for reading, or {instead}"
+
+
 def _address(url: str) -> tuple[str, int]:
     parts = urllib.parse.urlsplit(url)
     if parts.scheme != "https" or not parts.hostname or parts.path.strip("/"):
@@ -183,13 +194,18 @@ def _content_of(path: Path) -> bytes:
 
 @functools.lru_cache(4)
 def _parse_file(path: str, text: bytes) -> Json:
+    def beside(**files: str | None) -> Json:
+        return {k: v if v == "off" else os.path.join(os.path.dirname(path), v) for k, v in files.items() if v}
+
+    def credential(role: str) -> Json:
+        own = (content.get("clients") or {}).get(role) or {}
+        return beside(cert=own.get("cert"), key=own.get("key"), token_file=own.get("tokenFile"))
+
     try:
         content = json.loads(text)
-        own = (content.get("clients") or {}).get("member") or {}
-        files = {"ca": content["ca"], "cert": own.get("cert"), "key": own.get("key"), "witness": content.get("witness")}
-        files["token_file"] = own.get("tokenFile")
-        found = {k: v if v == "off" else os.path.join(os.path.dirname(path), v) for k, v in files.items() if v}
-        return {**found, "endpoints": [node["http"] for node in content["nodes"] if node.get("http")]}
+        member = credential("member")
+        found = {**beside(ca=content["ca"], witness=content.get("witness")), **member, "reader": {} if member else credential("read")}
+        return {**found, "path": path, "endpoints": [node["http"] for node in content["nodes"] if node.get("http")]}
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
 

@@ -71,7 +71,7 @@ class Store:
 Route = Cluster | Store
 
 
-def route(options: ClusterOptions, *, is_job: bool = False) -> Route:
+def route(options: ClusterOptions, *, is_job: bool = False, only_reads: bool = False) -> Route:
     """Return the store or the cluster of a call. OMNIRELAY_STORE applies only if no cluster is configured."""
     names_cluster = options.get("cluster") or "endpoints" in options
     if "store" in options:
@@ -88,7 +88,7 @@ def route(options: ClusterOptions, *, is_job: bool = False) -> Route:
         raise ValueError("registry names a registry in a store, but this call uses a cluster; pass store= too, or leave it out")
     if os.environ.get(_child.REGISTRY_VARIABLE) and _warned.acquire(blocking=False):
         log.warning("a cluster has only one registry, so LEADERSHIP_REGISTRY is ignored; give each tenant its own scopes")
-    return Cluster(options)
+    return Cluster(options, only_reads=only_reads)
 
 
 def _registry_of(options: Mapping[str, object]) -> str | None:

@@ -54,7 +54,7 @@ def _leader_of(token: Json) -> Leader:
 
 def _connect(options: ClusterOptions) -> Nodes:
     check_names(options, Options)  # a program may pass the same options to every call
-    (cluster := route(options)).prepare()
+    (cluster := route(options, only_reads=True)).prepare()
     return Nodes(cluster, _TIMEOUT)
 
 

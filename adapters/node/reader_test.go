@@ -1,0 +1,63 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/omnirelay/leadership"
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/transport"
+)
+
+func TestAClusterFileForReading(t *testing.T) {
+	c, ca := configs(t, "a")[0], must(transport.NewAuthority("test"))
+	file := func(name string) string { return filepath.Join(filepath.Dir(c.TLS.CA), name) }
+	if err := errors.Join(os.WriteFile(c.TLS.CA, ca.CertPEM(), 0o600), must(ca.IssueNode("a", "127.0.0.1")).Save(c.TLS.Cert, c.TLS.Key),
+		must(ca.IssueClient(transport.RoleRead)).Save(file("read.pem"), file("read-key.pem"))); err != nil {
+		t.Fatal(err)
+	}
+	n, path := start(t, c), file("cluster.json")
+	t.Setenv(client.ClusterVariable, path)
+	setClients := func(clients string) {
+		text := fmt.Appendf(nil, `{"nodes": [{"id": "a", "grpc": %q}], "ca": "ca.pem", "clients": {%s}}`, n.Listeners().GRPC, clients)
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantError := func(err error, text string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), text) || !strings.Contains(err.Error(), path) {
+			t.Errorf("got %v, want %q and the file's name", err, text)
+		}
+	}
+
+	setClients(`"read": {"cert": "read.pem", "key": "read-key.pem"}`)
+	if err := n.Client().Lock(patient(t), billing[0], func(ctx context.Context, own client.Token) error {
+		got, led, err := leadership.Leader(ctx, own.Scope)
+		if !led || got.Fence != own.Fence || got.LeaderID != own.LeaderID {
+			t.Errorf("the leader is %+v, want %+v", got, own)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := leadership.Once(patient(t), "job", "key", func(context.Context, client.Token) error { return nil })
+	wantError(err, "only for reading")
+
+	own := must(client.New(client.Options{Bearer: func(context.Context) (string, error) { return "", nil }}))
+	defer own.Close()
+	if _, _, err := own.Leader(patient(t), "billing"); err == nil {
+		t.Error("a client with its own credential used clients.read")
+	}
+
+	for clients, want := range map[string]string{"": "no credential found", `"read": {"tokenFile": "missing"}`: "clients.read is unusable"} {
+		setClients(clients)
+		_, _, err = leadership.Leader(patient(t), "billing")
+		wantError(err, want)
+	}
+}
