@@ -26,6 +26,7 @@ var rawReaders = map[string]string{
 	"bench/":                            "/proc and the output of child processes",
 	"internal/tool/conform/direct.go":   "the certificates that the suite wrote",
 	"ci/":                               "generated files",
+	"examples/core/":                    "its own state, in a module that cannot import internal packages",
 	"examples/coordinator/demo/":        "the output of child processes",
 	"internal/direct/boot.go":           "/proc",
 	"internal/legacy/format2/":          "a node's data",

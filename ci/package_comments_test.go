@@ -14,7 +14,7 @@ var forUsers = []string{
 	"adapters/fence/*", "adapters/route", "adapters/shards", "adapters/signing", "adapters/supervisor", "adapters/transport",
 
 	"adapters/node", "adapters/node/allstores", "adapters/config", "adapters/host", "adapters/raftlog", "adapters/peers",
-	"core/lease", "core/log", "core/logpb", "core/registry", "core/replica",
+	"core/lease", "core/log", "core/logpb", "core/registry", "core/replica", "wire/codec",
 
 	"core/store", "adapters/stores", "adapters/stores/*", "adapters/logtest",
 }
