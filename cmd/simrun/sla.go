@@ -179,7 +179,7 @@ func isSplit(c sim.Cause) bool { return strings.HasPrefix(c.Name, "split-") }
 
 // rows returns an empty row for each cause that is to be measured.
 func (f *slaFlags) rows(nodes int) (rows []*causeRow, err error) {
-	names := []string{allCauses}
+	var names []string
 	for _, c := range sim.Causes() {
 		names = append(names, c.Name)
 		named := slices.Contains(f.causes, c.Name)
@@ -196,6 +196,7 @@ func (f *slaFlags) rows(nodes int) (rows []*causeRow, err error) {
 			rows = append(rows, &causeRow{Cause: c, skipped: skipped})
 		}
 	}
+	names = append(names, allCauses)
 	for _, name := range f.causes {
 		if !slices.Contains(names, name) {
 			return nil, fmt.Errorf("--cause %q: want one of %s", name, strings.Join(names, ", "))

@@ -148,7 +148,9 @@ def _lack_of(found: Json) -> str:
         return f"no credential found; {instead}"
     if found["reader"]:
         return f"the cluster file {found['path']} has a credential only for reading; add clients.member, or {instead}"
-    return f"no credential found in the cluster file {found['path']}; add clients.member, or clients.read for reading, or {instead}"
+    return (
+        f"no credential found in the cluster file {found['path']}; add clients.member, or clients.read for reading, or {instead}"
+    )
 
 
 def _address(url: str) -> tuple[str, int]:
@@ -204,7 +206,11 @@ def _parse_file(path: str, text: bytes) -> Json:
     try:
         content = json.loads(text)
         member = credential("member")
-        found = {**beside(ca=content["ca"], witness=content.get("witness")), **member, "reader": {} if member else credential("read")}
+        found = {
+            **beside(ca=content["ca"], witness=content.get("witness")),
+            **member,
+            "reader": {} if member else credential("read"),
+        }
         return {**found, "path": path, "endpoints": [node["http"] for node in content["nodes"] if node.get("http")]}
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
