@@ -100,9 +100,6 @@ func TestAFaultThatALeaderSurvivedDoesNotCount(t *testing.T) {
 
 // Direct mode has no scripts, so this searches its random runs for a leader that is replaced during a pause.
 func TestDirectModeTimesAPausedLeaderFromItsPause(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plays several seeds")
-	}
 	for seed := range uint64(30) {
 		history := &trace{}
 		r := newDirectRun(&Options{Seed: seed, Scenario: drawnScenario(), Log: LogDirect}, history).play()
