@@ -86,7 +86,7 @@ certManager:
 witness: false
 
 storage: {size: 1Gi, className: ""}
-# Enough to recover with 100 workers and 4,096 shards; see Capacity in docs/operate/deploy.md.
-resources: {requests: {cpu: 500m, memory: 256Mi}}
+# Enough to recover with 100 workers and 4,096 shards, and to hold full job histories; see Capacity in docs/operate/deploy.md.
+resources: {requests: {cpu: 500m, memory: 512Mi}}
 nodeSelector: {}
 tolerations: []
