@@ -18,8 +18,12 @@ func fanout(b *bench) {
 	for _, n := range []int{b.size(1000, 100), b.size(10_000, 1000)} {
 		for _, s := range b.recommended() {
 			c := b.start(s)
+			first, ours := c.(*oursCluster)
+			if ours {
+				first.readBy = transport.OnlyHTTP3 // with a fallback, many readers that start together would use HTTP/2
+			}
 			b.tellAll(s.name, c, n)
-			if _, ours := c.(*oursCluster); ours { // its readers prefer HTTP/3; etcd's have HTTP/2
+			if ours { // etcd's readers have HTTP/2
 				c = b.start(s)
 				c.(*oursCluster).readBy = transport.OnlyHTTP2
 				b.tellAll(s.name+", HTTP/2", c, n)

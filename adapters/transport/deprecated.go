@@ -125,7 +125,7 @@ func (o *ChannelOptions) Validate() error {
 	if min(o.FallbackAfter, o.DeadAfter) < 0 || o.MessageBytes < 0 {
 		errs = append(errs, errors.New("FallbackAfter, DeadAfter, MessageBytes: must not be negative"))
 	}
-	return errors.Join(append(errs, inRange("Prefer", o.Prefer, PreferHTTP3, OnlyHTTP3))...)
+	return errors.Join(append(errs, inRange("Prefer", o.Prefer, PreferHTTP3, HTTP3ThenHTTP2))...)
 }
 
 // Validate reports all invalid options.

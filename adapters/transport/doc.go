@@ -11,10 +11,13 @@
 // A channel uses Connect over HTTP/3, and grpc-go over HTTP/2. Per-call credentials work over both, and can inspect the
 // connection with credentials.RequestInfoFromContext.
 //
-// The first call waits up to [DefaultFallbackAfter] for a QUIC handshake, and then uses HTTP/2. On Linux, an ICMP
-// port-unreachable reply ends that wait. The handshake continues in the background for up to 5 s. If it fails, the
-// channel retries after 1 s, and doubles that pause up to a minute. After a connection has broken, the next call starts
-// this procedure again.
+// The first call waits up to [DefaultFallbackAfter] for a QUIC handshake. On Linux, an ICMP port-unreachable reply ends
+// that wait. The call then connects over TCP too, and uses the connection that is ready first. If that is TCP, the QUIC
+// attempt ends. Later calls retry it in the background after 1 s, and that pause doubles up to a minute. After a connection has
+// broken, the next call starts this procedure again.
+//
+// A server that is behind with its handshakes declines QUIC, except with [OnlyHTTP3]. The channel then stays on HTTP/2 for 30 to
+// 60 s, unless TCP fails.
 //
 // After a GOAWAY, calls in progress continue. If the server had not read a call, the channel retries a unary call, and
 // ends a streaming call with UNAVAILABLE. A call that the server may have seen is never sent twice.

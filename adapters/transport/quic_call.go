@@ -48,7 +48,7 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 	if c.o.Prefer == OnlyHTTP2 {
 		return nil, errNoHTTP3
 	}
-	conn := c.quic.get(ctx)
+	conn := c.choose(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return nil, status.FromContextError(ctx.Err()).Err()
