@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/downgrade"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -46,6 +47,9 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 		}
 		if ctx.Err() != nil && len(failed) > 0 {
 			break // what nodes said before tells more
+		}
+		if isTimeout(err) && c.o.campaigns() && !downgrade.Asked(ctx) { // UDP may be cut, or the nodes too busy for two handshakes
+			ctx = downgrade.Ask(ctx)
 		}
 		failed[address] = fmt.Errorf("%s: %w", address, err)
 		if all := inOrder(failed); len(all) >= len(c.nodes.all()) && !slices.ContainsFunc(all, isThere) {
@@ -84,7 +88,7 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	defer conn.release()
 	limited, cancel := context.WithTimeout(ctx, c.calls.timeout(address)+heldFor(options))
 	defer cancel()
-	err = conn.Invoke(limited, method, args, reply, options...)
+	err = conn.Invoke(limited, method, args, reply, withoutLongPoll(options)...)
 	if end, bounded := ctx.Deadline(); bounded && !time.Now().Before(end) {
 		<-ctx.Done() // gRPC reads the clock, and may have seen the end before the timer has fired
 	}
@@ -145,6 +149,11 @@ func heldFor(options []grpc.CallOption) time.Duration {
 		}
 	}
 	return 0
+}
+
+// withoutLongPoll removes that option, because a channel sends a call with an unknown option over HTTP/2.
+func withoutLongPoll(options []grpc.CallOption) []grpc.CallOption {
+	return slices.DeleteFunc(slices.Clone(options), func(o grpc.CallOption) bool { _, is := o.(longPoll); return is })
 }
 
 // NewStream implements [grpc.ClientConnInterface]. The stream ends when its node fails; [Client.Events] resumes on

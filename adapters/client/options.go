@@ -52,7 +52,8 @@ type Options struct {
 
 	// Prefer selects the protocols. By default, a client that only watches tries HTTP/3 first. A member uses
 	// HTTP/2, where renewals cost less, many members can connect quickly, and a closed connection is noticed at
-	// once.
+	// once. With [transport.HTTP3ThenHTTP2], a member tries HTTP/3 first too. When its node stops answering, it
+	// continues over HTTP/2 in time to keep its lease. Direct mode ignores Prefer.
 	Prefer transport.Preference
 
 	// MemberID is the identity under which this process campaigns; see [core.CheckMemberID]. Processes that share an

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/downgrade"
 )
 
 // attempt is one try to attach to a node.
@@ -66,7 +68,11 @@ func (c *Client) search() {
 		hurry := c.inHurry()
 		headStart := c.headStart(hurry, c.nodes.mayBeFirewalled(address), slow)
 		pending = makeRoom(pending, address, hurry)
-		a, err := c.try(address, max(c.o.attachWithin(), headStart+callWithin))
+		ctx := c.ctx
+		if silent != "" || hurry && slow > 0 { // UDP may be cut, or the nodes too busy for two handshakes
+			ctx = downgrade.Ask(ctx)
+		}
+		a, err := c.try(ctx, address, max(c.o.attachWithin(), headStart+callWithin))
 		if err != nil {
 			endTurn()
 			c.noteTrouble(address, false, err)
@@ -131,12 +137,12 @@ func makeRoom(pending []*attempt, address string, hurry bool) []*attempt {
 }
 
 // try starts an attempt, which fails unless the node welcomes the member in time.
-func (c *Client) try(address string, within time.Duration) (*attempt, error) {
+func (c *Client) try(ctx context.Context, address string, within time.Duration) (*attempt, error) {
 	conn, err := c.conns.use(address)
 	if err != nil {
 		return nil, err
 	}
-	ctx, leave := context.WithCancelCause(c.ctx)
+	ctx, leave := context.WithCancelCause(ctx)
 	a := &attempt{client: c, conn: conn, leave: leave, late: time.AfterFunc(within, func() { leave(errLate) }), decided: make(chan struct{})}
 	decide := sync.OnceFunc(func() { close(a.decided) })
 	c.tasks.Go(func() {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
@@ -44,12 +45,14 @@ type runCommand struct {
 	plan               meshrun.Run
 	zone               string
 	isolation          commandline.Choice
+	transport          commandline.Choice
 	verbose, noWitness bool
 	witness            *supervisor.Witness
 }
 
 func newRunCommand() *cobra.Command {
 	r := &runCommand{isolation: commandline.Choice{Of: []string{"auto", "pidns", "cgroup", "none"}}}
+	r.transport.Of = []string{"http2", "http3"}
 	r.asker.roles, r.asker.timeout = readRoles, perNode
 	cmd := &cobra.Command{
 		Use:   "run --scope S [flags] -- CMD ARGS...",
@@ -101,6 +104,7 @@ Exit codes:
 	f.StringVar(&r.asker.storeURL, "store", "", storeUsage)
 	f.StringVar(&r.asker.registry, "registry", "", registryUsage)
 	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
+	f.Var(&r.transport, "transport", "protocol to the nodes; http3 falls back to HTTP/2 if UDP fails or a node is busy")
 	f.StringVar(&r.member.TLS.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")
 	f.StringVar(&r.member.TLS.Key, "key", "", "private key file for --cert")
@@ -112,6 +116,7 @@ Exit codes:
 	r.job.define(cmd)
 	complete(cmd, "scope", r.asker.offer((*asker).scopes, 1))
 	complete(cmd, "isolation", fixed(r.isolation.Of))
+	complete(cmd, "transport", fixed(r.transport.Of))
 	return cmd
 }
 
@@ -208,6 +213,8 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.Client, error) {
 	if url, err := chooseStore(cmd); err != nil {
 		return nil, err
+	} else if url != "" && cmd.Flags().Changed("transport") {
+		return nil, errors.New("--transport selects the protocol to a cluster's nodes, and direct mode has none; remove the flag")
 	} else if url != "" {
 		return r.standInStore(cmd, url, note)
 	}
@@ -216,6 +223,9 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 		return nil, err
 	}
 	o, own := r.member, cluster.Member()
+	if r.transport.String() == "http3" {
+		o.Prefer = transport.HTTP3ThenHTTP2
+	}
 	if len(o.Endpoints) == 0 {
 		o.Endpoints = cluster.Endpoints()
 	}
@@ -230,7 +240,8 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	case o.TLS.CA == "":
 		return nil, errors.New("no certificate authority is configured: pass --ca, or set ca in the cluster file")
 	case o.TokenFile == "" && (o.TLS.Cert == "" || o.TLS.Key == ""):
-		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file; for a bearer token, pass --token-file")
+		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to " +
+			strings.TrimSpace("the cluster file "+cluster.Path) + "; for a bearer token, pass --token-file")
 	}
 	r.completeMember(cmd, &o, cluster.Witness, note)
 	noteNoWitness(r.witness.Start(), note)

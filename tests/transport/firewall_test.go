@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/status"
@@ -68,6 +69,8 @@ type rig struct {
 
 func newRig(t *testing.T, change func(*transport.ChannelOptions)) *rig {
 	t.Helper()
+	before := goleak.IgnoreCurrent()
+	t.Cleanup(func() { goleak.VerifyNone(t, before) })
 	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 	certificates := issue(t)
 	r := &rig{t: t, service: &service{ended: make(chan time.Time, 1)}}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
 const inside = "TRANSPORT_TEST_NAMESPACE"
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintf(os.Stderr, "ip link set lo up: %v: %s\n", err, out)
 		os.Exit(1)
 	}
-	goleak.VerifyTestMain(m)
+	harness.Main(m)
 }
 
 // reexec runs this program again, in a new network namespace.
