@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/base/repeated"
 	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/internal/base/switches"
 )
 
 // UsageError is a command line that makes no sense.
@@ -41,6 +42,7 @@ func Complete(root *cobra.Command, more string) {
 	explain(root)
 	duration.ExtendFlags(root)
 	repeated.Warn(root)
+	switches.Plain(root)
 }
 
 // explain makes cmd, and all below it, answer arguments that it does not take with what it

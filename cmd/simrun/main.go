@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
 	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/base/repeated"
+	"github.com/omnirelay/leadership/internal/base/switches"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 )
 
@@ -109,5 +110,6 @@ func newCommand() *cobra.Command {
 	root.SetUsageTemplate(root.UsageTemplate() + exitCodesHelp)
 	duration.ExtendFlags(root)
 	repeated.Warn(root)
+	switches.Plain(root)
 	return root
 }
