@@ -18,7 +18,7 @@ import (
 const (
 	segmentPrefix  = "wal-"
 	newSegmentName = "segment.new"
-	// maxLost bounds how far the numbers behind a damage are looked for.
+	// maxLost is how many frames a damaged region may hide. A frame header after the damage with a higher number is taken for stray bytes.
 	maxLost = 1 << 20
 )
 
