@@ -14,7 +14,10 @@ import (
 const PacedRules = 9
 
 // shardWork counts what the commands of an entry have done towards its limit.
-type shardWork struct{ expiries, elections int }
+type shardWork struct {
+	expiries, elections int
+	waits               int // the most elections that can have ended in a wait, which a later command may have ended
+}
 
 func (s *Step) paced() bool { return s.MaxShards != nil && s.Before.RulesVersion >= PacedRules }
 
@@ -26,6 +29,7 @@ func (s *Step) checkPace() {
 	if s.paced() && !s.inBatch() {
 		s.checkShardLimit()
 	}
+	s.work.waits += lists.Count(slices.Concat(s.Before.Scopes, s.After.Scopes), func(sc *logpb.Scope) bool { return sc.WaitingSinceNs != 0 })
 	for _, sc := range s.After.Scopes {
 		had := s.Before.scope(sc.Spec.Id)
 		orphaned := s.After.orphaned(sc) && !s.Before.orphaned(had)
@@ -109,8 +113,7 @@ func (s *Step) mayHaveUsedLimit(id string) bool {
 	if k := s.command.GetKeeper(); k.GetKind() == logpb.KeeperDecision_KIND_NOTE {
 		held += s.After.fastShards(k.Session, id)
 	}
-	waiting := lists.Count(slices.Concat(s.Before.Scopes, s.After.Scopes), func(sc *logpb.Scope) bool { return sc.WaitingSinceNs != 0 })
-	return held+waiting*(1+len(s.earlier.Commands)) >= int(*s.MaxShards) // each command may have tried them
+	return held+s.work.waits >= int(*s.MaxShards)
 }
 
 // fastShards counts a session's shards with fast failover, except for one.
