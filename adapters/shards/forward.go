@@ -19,7 +19,13 @@ const (
 	hopHeader = "leadership-forwarded"
 	// plainHop and encodingHop are its values. With the second, any Accept-Encoding comes from the hop's [http.Transport].
 	plainHop, encodingHop = "plain", "adds-accept-encoding"
+	// presetHeader names the response headers that the owner's middleware has set before the handler ran. If one of them does not
+	// arrive, the handler has removed it.
+	presetHeader = "leadership-preset"
 )
+
+// connectionHeaders are response headers that a hop removes, whatever the owner's handler does.
+var connectionHeaders = []string{"Connection", "Content-Encoding", "Keep-Alive", "Proxy-Authenticate", "Trailer", "Transfer-Encoding", "Upgrade"}
 
 // ingressHeaders describe the original request. [httputil.ReverseProxy] removes or overwrites them.
 var ingressHeaders = []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"}
@@ -43,6 +49,7 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			maps.Copy(w.Header(), notReplaced(local, answer.Header))
+			answer.Header.Del(presetHeader)
 			if compresses {
 				answer.Header.Del("Content-Length")
 			}
@@ -60,10 +67,29 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 	proxy.ServeHTTP(w, r)
 }
 
-// notReplaced returns the response headers of this process's middleware that the owner's headers neither repeat nor replace.
+// namePreset sets [presetHeader] in the response to a forwarded request.
+func namePreset(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(hopHeader) == "" {
+		return
+	}
+	var names []string
+	for name := range w.Header() {
+		if name = http.CanonicalHeaderKey(name); !slices.Contains(connectionHeaders, name) {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		w.Header().Set(presetHeader, strings.Join(names, ","))
+	}
+}
+
+// notReplaced returns the response headers of this process's middleware that the owner has not repeated, replaced or removed.
 func notReplaced(local, owners http.Header) http.Header {
-	kept := http.Header{}
+	kept, preset := http.Header{}, strings.Split(owners.Get(presetHeader), ",")
 	for name, values := range local {
+		if len(owners.Values(name)) == 0 && slices.Contains(preset, http.CanonicalHeaderKey(name)) {
+			values = nil
+		}
 		kept[name] = slices.DeleteFunc(slices.Clone(values), func(ours string) bool {
 			return slices.ContainsFunc(owners.Values(name), func(theirs string) bool { return replaces(name, theirs, ours) })
 		})

@@ -29,7 +29,8 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // behind an ingress that sets them.
 //
 // Middleware around the handler runs in both processes. A response header of the owner replaces the one that the forwarding
-// process had set, except that cookies of other names and further values of lists such as Vary are kept.
+// process had set, except that cookies of other names and further values of lists such as Vary are kept. A header that next
+// removes stays removed.
 //
 // If key reads the body, it must put an unread copy back.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
@@ -38,6 +39,7 @@ func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, ne
 		timed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			s.meters[shard].add(1)
 			defer s.meters[shard].add(-1)
+			namePreset(w, r)
 			next.ServeHTTP(w, asFirstReceived(r))
 		})
 		switch scope := s.Scope(shard); r.Header.Get(route.ScopeHeader) {

@@ -72,6 +72,9 @@ func answerWithHeaders(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "max-age=60")
 	w.Header().Add("Vary", "Accept")
 	w.Header().Add("Set-Cookie", "cart=1")
+	for _, name := range r.URL.Query()["remove"] {
+		w.Header().Del(name)
+	}
 	fmt.Fprint(w, "hello")
 }
 
@@ -96,7 +99,7 @@ func TestMiddlewareGivesTheSameAnswerThroughEveryWorker(t *testing.T) {
 	for name, around := range map[string]middleware{"headers": setHeaders, "compression": compress} {
 		virtual.Run(t, name, func(t *testing.T) {
 			get := startBehind(t, around, answerWithHeaders)
-			for _, path := range []string{"/", "/?hints"} {
+			for _, path := range []string{"/", "/?hints", "/?remove=Cache-Control", "/?hints&remove=Set-Cookie&remove=Vary"} {
 				want, _ := get("http://owner" + path)
 				if got, body := get("http://other" + path); !reflect.DeepEqual(got, want) || body != "hello" {
 					t.Errorf("%s: got %q with\n%v, want\n%v", path, body, got, want)
@@ -138,6 +141,21 @@ func TestMiddlewareMayRewriteTheCallersAddress(t *testing.T) {
 			if _, got := get("http://other/?" + address); got != "192.0.2.1, "+want {
 				t.Errorf("from %q, X-Forwarded-For is %q", address, got)
 			}
+		}
+	})
+}
+
+func TestMiddlewareMayCloseTheCallersConnection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var kept string
+		get := startBehind(t, func(process string, w http.ResponseWriter, r *http.Request, next http.Handler) {
+			w.Header().Set("Connection", "close")
+			if next.ServeHTTP(w, r); process == "other" {
+				kept = w.Header().Get("Connection")
+			}
+		}, func(http.ResponseWriter, *http.Request) {})
+		if get("http://other/"); kept != "close" {
+			t.Errorf("the header is %q", kept)
 		}
 	})
 }
