@@ -268,6 +268,9 @@ func (b *bin) exchange(with *bin, margin float64) bool {
 		return false
 	}
 	gap, given := b.gap(with), b.shards[0]
+	if given.load-with.load >= gap-margin { // not even all of the other's shards would do
+		return false
+	}
 	net := given.load
 	var taken []item
 	for _, s := range slices.Backward(with.shards) {

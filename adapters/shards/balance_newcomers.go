@@ -14,8 +14,8 @@ func tryUnproven(l Loads, workers []*bin, band float64) {
 		if !to.unproven {
 			continue
 		}
-		for range min(firstStep, to.room) {
-			if from, s := smallestFor(to, l, workers, band); from != nil && !to.waits {
+		for n := min(firstStep, to.room); n > 0 && !to.waits; n-- {
+			if from, s := smallestFor(to, l, workers, band); from != nil {
 				from.give(to, s)
 			}
 		}

@@ -182,3 +182,23 @@ func TestBalanceDoesNotFollowNoise(t *testing.T) {
 		}
 	}
 }
+
+// Workers with one hot shard cannot be relieved, and each step of a plan must find that out cheaply. The reference is a plan
+// without steps, so the machine's speed does not matter.
+func TestHotShardsDoNotMakeBalanceSlow(t *testing.T) {
+	l := dealt(125, zipf(rand.New(rand.NewPCG(1, 1)), 2500, 0.7, 1e6)...)
+	fastest := func() time.Duration {
+		least := time.Hour
+		for range 5 {
+			began := time.Now()
+			Balance(l)
+			least = min(least, time.Since(began))
+		}
+		return least
+	}
+	uneven := fastest()
+	rebalance(l)
+	if even := fastest(); uneven > 20*max(even, time.Millisecond) {
+		t.Errorf("a plan takes %v, but only %v once the loads are even", uneven, even)
+	}
+}

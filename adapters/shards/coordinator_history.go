@@ -1,7 +1,6 @@
 package shards
 
 import (
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -43,7 +42,7 @@ func (h *history) measure(shard int, fence uint64, before, now *worker) (known b
 		h.load.add(float64(now.report.Totals[shard]-before.report.Totals[shard]) / elapsed.Seconds())
 		h.usage.add(before.report.Work[shard], now.report.Work[shard], elapsed)
 	}
-	return h.load.rates > 0 && !slices.Contains(now.report.Opening, shard)
+	return h.load.rates > 0 && !now.report.opens(shard)
 }
 
 // follow times the shard's loads, and counts its failed preparations. s is the result of [describe].

@@ -33,7 +33,13 @@ type work struct {
 
 // admits reports whether a shard could take calls, if the worker owned it.
 func (r *loadReport) admits(shard int) bool {
-	return !slices.Contains(r.Opening, shard) && !slices.Contains(r.Closing, shard)
+	_, closing := slices.BinarySearch(r.Closing, shard)
+	return !r.opens(shard) && !closing
+}
+
+func (r *loadReport) opens(shard int) bool {
+	_, opening := slices.BinarySearch(r.Opening, shard)
+	return opening
 }
 
 func (r *loadReport) allWork() (sum work) {
@@ -112,5 +118,7 @@ func (s *Set) readReport(ctx context.Context, web *http.Client, url string) (*lo
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxReport)).Decode(&report); err != nil || report.Name != s.name {
 		return nil, fmt.Errorf("%s answers %s without a load report of %s; serve Set.LoadHandler there", url, answer.Status, s.name)
 	}
+	slices.Sort(report.Opening)
+	slices.Sort(report.Closing)
 	return &report, nil
 }
