@@ -171,6 +171,14 @@ func (m *Metrics) alarm(level slog.Level, reason string, r *core.Record) {
 	m.lines.add(level, "split brain", r, more...)
 }
 
+// RollbackSeen counts and logs a split brain with the reason log-set-back, which only this node has seen and no audit record
+// describes. led is zero unless the evidence is a fencing token.
+func (m *Metrics) RollbackSeen(member string, led core.Claim, evidence string) {
+	m.alarm(slog.LevelWarn, registry.SplitBrainSetBack, &core.Record{
+		Kind: uint32(core.EventSplitBrain), Reason: registry.SplitBrainSetBack, MemberId: member, Scope: led.Scope, Fence: led.Fence, Why: evidence,
+	})
+}
+
 func (m *Metrics) elected(p *past, r *core.Record) {
 	switch {
 	case p.led:

@@ -34,6 +34,7 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 	if err != nil {
 		return nil, err
 	}
+	s.checkRollback(caller, memory{k.Cursor, k.Led})
 	st, err := s.live(ctx, caller, k.Session)
 	if err != nil {
 		return nil, err

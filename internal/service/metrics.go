@@ -1,5 +1,7 @@
 package service
 
+import "github.com/omnirelay/leadership/core"
+
 // The APIs that serve streams and requests, as the labels of metrics name them.
 const (
 	APISSE  = "sse"
@@ -14,12 +16,14 @@ type Metrics interface {
 	StreamResynced(api string)
 	StreamCut(api string)
 	RequestRefused(api, reason string)
+	RollbackSeen(member string, led core.Claim, evidence string)
 }
 
 type uncounted struct{}
 
-func (uncounted) StreamOpened(string, string) func() { return func() {} }
-func (uncounted) StreamRefused(string)               {}
-func (uncounted) StreamResynced(string)              {}
-func (uncounted) StreamCut(string)                   {}
-func (uncounted) RequestRefused(string, string)      {}
+func (uncounted) StreamOpened(string, string) func()      { return func() {} }
+func (uncounted) StreamRefused(string)                    {}
+func (uncounted) StreamResynced(string)                   {}
+func (uncounted) StreamCut(string)                        {}
+func (uncounted) RequestRefused(string, string)           {}
+func (uncounted) RollbackSeen(string, core.Claim, string) {}

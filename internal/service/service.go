@@ -149,6 +149,7 @@ type Server struct {
 	shards        shardSets
 	waiters       atomic.Pointer[waiters]
 	shares        *sessionShares
+	rollbacks     rollbacks
 
 	health    *health.Server
 	readers   map[string]*places                           // by API
@@ -184,7 +185,7 @@ func New(o Options) *Server {
 	s.queue, s.changes, s.routes = bulk.New(runtime.GOMAXPROCS(0)), notify.New(o.Source), routefeed.NewFeed(routeSource{o.Source})
 	s.meter = s.newMeter()
 	core.DefaultTo[Operations](&s.o.Operations, s)
-	s.shares = &sessionShares{}
+	s.shares, s.rollbacks.reported = &sessionShares{}, map[string]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.members, s.dismiss = context.WithCancel(s.life)
 	s.setHealth()

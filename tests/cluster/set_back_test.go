@@ -11,9 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // TestSetBackAndLostData restores copies of all data directories after more was elected:
@@ -58,7 +63,8 @@ func TestSetBackAndLostData(t *testing.T) {
 	startAll(c)
 	harness.Await(t, 20*time.Second, "a report that the log was set back", func() error {
 		for _, n := range c.Nodes {
-			if n.LoggedSince(0, "log-set-back") && n.LoggedSince(0, "leaderd fence jump") {
+			recorded := metricOf(t, n, `mesh_leadership_records_total{kind="split_brain"}`) > 0
+			if recorded && n.LoggedSince(0, "log-set-back") && n.LoggedSince(0, "leaderd fence jump") {
 				return nil
 			}
 		}
@@ -90,6 +96,59 @@ func TestSetBackAndLostData(t *testing.T) {
 		before = awaitElectedAnew(t, c, before)
 		t.Logf("FIGURE %s: all led anew %v after the start", lost.what, time.Since(start).Round(time.Millisecond))
 		admit(t, resource, before)
+		for _, n := range c.Nodes {
+			if metricOf(t, n, rollbackReports) > 0 {
+				t.Errorf("%s: %s reports a rollback after the jump", lost.what, n.ID)
+			}
+		}
+	}
+}
+
+const rollbackReports = `mesh_leadership_split_brain_total{reason="log-set-back"}`
+
+// The registrar never hears of these members' tokens: the first exits with its lease, the second has never led, and the third
+// names only its cursor.
+func TestARollbackIsReportedWithoutALiveSession(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, harness.Options{Nodes: 1})
+	n := c.Nodes[0]
+	const lost = 1 << 30
+	for i, m := range []struct {
+		id      string
+		request *controlpb.AttachRequest
+	}{
+		{"leader", &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_KeepAlive{KeepAlive: &controlpb.KeepAliveRequest{
+			Session: lost, Number: 1, Led: []*controlpb.Claim{{Scope: "backup", FenceToken: lost}}}}}},
+		{"standby", &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_OpenSession{OpenSession: &controlpb.OpenSessionRequest{
+			RequestId: "open", MemberId: "standby", Ttl: durationpb.New(time.Minute), Base: lost}}}},
+		{"poller", nil},
+	} {
+		pair, err := c.Authority.IssueMember(m.id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(credentials.NewTLS(c.ClientTLS(pair))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		member := controlpb.NewLeadershipMemberServiceClient(conn)
+		stream, err := member.Attach(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		harness.Await(t, 2*time.Second, "one report about "+m.id, func() (err error) {
+			if m.request == nil {
+				_, err = member.KeepAlive(t.Context(), &controlpb.KeepAliveRequest{Session: lost, Number: 1, Cursor: lost})
+			} else {
+				err = stream.Send(m.request)
+			}
+			if got := metricOf(t, n, rollbackReports); got != float64(i+1) {
+				return fmt.Errorf("%v reports in all; the request's error: %w", got, err)
+			}
+			return nil
+		})
+		n.AwaitLogged(0, `"leader":"`+m.id+`"`)
 	}
 }
 

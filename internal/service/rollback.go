@@ -1,0 +1,73 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+)
+
+// The registrar reports a rollback when a live session names a fencing token that the log never issued. That leaves out a member
+// that exits with its lease, as omnirelay run does, a standby, and a client that names no tokens. This file reports those from
+// the node that they ask. Like the registrar's report, that stops nothing, because the member may be wrong.
+
+// maxRollbackReports bounds the members that a node reports in its lifetime.
+const maxRollbackReports = 256
+
+// memory is what a member has learned from the registry.
+type memory struct {
+	revision uint64       // the highest that it has seen
+	led      []core.Claim // the highest fencing token that it has led under, if any
+}
+
+// rollbacks allows one check at a time, and one report for each member.
+type rollbacks struct {
+	checking sync.Mutex
+	reported map[string]bool // guarded by checking
+}
+
+// lacks says what a member remembers and this copy does not have. what is empty if there is nothing.
+func (s *Server) lacks(m memory) (claim core.Claim, what string) {
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		unissued := func(c core.Claim) bool { return c.Fence != 0 && !g.Gave(c) && core.ParseScopeID(c.Scope) == nil }
+		if i := slices.IndexFunc(m.led, unissued); i >= 0 {
+			claim, what = m.led[i], "the member has led under a fencing token that the registry has not issued"
+		} else if m.revision > g.Revision() {
+			what = fmt.Sprintf("the member has seen revision %d, but the registry is at revision %d", m.revision, g.Revision())
+		}
+	})
+	return claim, what
+}
+
+// checkRollback reports a member that remembers more than the registry. It does not wait, and does nothing while another check
+// is under way: members repeat themselves, and one report raises the alert.
+func (s *Server) checkRollback(caller access.Caller, m memory) {
+	if s.o.Cluster == core.DirectCluster { // a copy detects lost writes by itself, and advances the fencing counter
+		return
+	}
+	r, name := &s.rollbacks, cmp.Or(caller.Member, caller.Name)
+	if _, what := s.lacks(m); what == "" || !r.checking.TryLock() {
+		return
+	}
+	if r.reported[name] || len(r.reported) >= maxRollbackReports {
+		r.checking.Unlock()
+		return
+	}
+	go func() {
+		defer r.checking.Unlock()
+		ctx, cancel := s.bounded(s.life)
+		defer cancel()
+		if s.barrier(ctx) != nil { // usually this copy is only behind
+			return
+		}
+		if claim, what := s.lacks(m); what != "" {
+			r.reported[name] = true
+			s.o.Metrics.RollbackSeen(name, claim, what)
+		}
+	}()
+}
