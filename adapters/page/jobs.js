@@ -3,6 +3,7 @@
 import { $, age, clock, element, redraw, serverNow, span, whose } from './dom.js'
 
 const pageSize = 200, mostEnded = 20_000
+const searchedPageSize = 1000, searchedPages = 10
 let pages = 1 // each click on "Show more jobs" adds one
 const styles = { succeeded: 'good', running: '' } // all others are bad
 const marks = { succeeded: '✓', failed: '✗', interrupted: '!' }
@@ -79,15 +80,23 @@ async function listJobs(call) {
     all.push(...answer.jobs)
     next = answer.next
   }
-  if (next) all.push(...await troubledBeyond(all, call))
+  if (next) all.push(...await troubledBeyond(all, next, call))
   return { all, next }
 }
 
-// troubledBeyond reads the jobs that the status names as problems, and that are on later pages.
-async function troubledBeyond(listed, call) {
-  const { jobProblems = [] } = await call('control/status')
-  const missing = new Set(jobProblems.map(({ scope }) => scope)), found = []
-  listed.forEach(({ scope }) => missing.delete(scope))
+// troubledBeyond reads the jobs with a problem that are on later pages. The status names only the first problems, so if there are
+// more, it searches those pages until it has a page of such jobs.
+async function troubledBeyond(listed, after, call) {
+  const { jobProblems = [], jobProblemCount = 0 } = await call('control/status')
+  const found = [], problemsOf = all => all.flatMap(job => job.problems ?? []).length
+  const searches = () => jobProblemCount > Math.max(jobProblems.length, problemsOf([...listed, ...found])) && found.length < pageSize
+  for (let page = 0; after && page < searchedPages && searches(); page++) {
+    const answer = await call('control/jobs?' + new URLSearchParams({ pageSize: searchedPageSize, after }))
+    found.push(...answer.jobs.filter(job => job.problems?.length > 0).slice(0, pageSize - found.length))
+    after = answer.next
+  }
+  const missing = new Set(jobProblems.map(({ scope }) => scope))
+  for (const { scope } of [...listed, ...found]) missing.delete(scope)
   for (const scope of missing) found.push(...(await call('control/jobs?' + new URLSearchParams({ scope }))).jobs)
   return found
 }

@@ -3,6 +3,8 @@
 package page_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -77,8 +79,15 @@ func TestThePageInDirectMode(t *testing.T) {
 	b.await("an offer of more jobs", `!document.querySelector('#more-jobs').hidden`)
 	harness.Output(t, within, "omnirelay", "run", "--scope", "zoo", "--once", "k", "--", "sh", "-c", "exit 7")
 	b.await("a failure from the second page", `document.querySelector('#job-rows').rows[6].cells[0].innerText === 'zoo'`)
+	for i := range 20 { // with those above, more than a status names
+		ran, _ := c.Once(t.Context(), client.Scope{ID: fmt.Sprint("zoo/", i)}, "k", func(context.Context, client.Token) error { return errors.New("failed") })
+		if !ran {
+			t.Fatal("a job did not run")
+		}
+	}
+	b.await("all failures first", `[...document.querySelector('#job-rows').rows].slice(0, 27).every(row => row.cells[2].className === 'bad')`)
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('#more-jobs').click(); scrollTo(0, 0)`))
-	b.await("all jobs", `document.querySelector('#job-rows').rows.length === 208`)
+	b.await("all jobs", `document.querySelector('#job-rows').rows.length === 228`)
 
 	if out, err := exec.Command("redis-cli", "-u", store, "config", "set", "maxmemory", "1").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
