@@ -67,9 +67,7 @@ func (g *Registry) startDrain(sessions []*session, within *int64) {
 func (g *Registry) hurry(s *session, within *int64) {
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask != nil }) {
 		sc := s.leads[id]
-		if g.follows(longPrepares) {
-			g.hurryPrepare(sc)
-		}
+		g.hurryPrepare(sc, g.waitsToPrepare(s))
 		if sc.Ask.Reason == core.AskDrain {
 			g.askLeader(sc, core.AskDrain, successorIn(sc.Ask), within)
 			continue

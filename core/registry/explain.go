@@ -67,6 +67,8 @@ type Candidate struct {
 	Ahead bool
 	// HeldBack is why its reports admit no further shard now. It is still elected if no other session is better off.
 	HeldBack Obstacle
+	// PrepareFailed means that its last preparation for a pooled shard failed or timed out.
+	PrepareFailed bool
 }
 
 // Explain ranks the candidates of a scope at wallNs, a time in Unix nanoseconds. ok is false if the scope is not declared.
@@ -124,7 +126,7 @@ func describeCandidate(c candidate, sc *scope, obstacle Obstacle) Candidate {
 	s := c.session
 	return Candidate{
 		Session: s.id(), MemberID: s.MemberId, Process: s.name, Zone: sc.zoneOf(s), Priority: int32(int64(uint32(c.merit)) + math.MinInt32),
-		Leads: len(s.leads), Leader: s == sc.leader, Obstacle: obstacle,
+		Leads: len(s.leads), Leader: s == sc.leader, Obstacle: obstacle, PrepareFailed: s.FailedPrepares > 0,
 	}
 }
 

@@ -81,12 +81,22 @@ func (g *Registry) waitsToPrepare(leader *session) time.Duration {
 	return core.MaxPrepareTimeout
 }
 
-// hurryPrepare applies a new timed drain to a preparation that is already running.
-func (g *Registry) hurryPrepare(sc *scope) {
-	if until := g.entry.WallNs + int64(g.waitsToPrepare(sc.leader)); sc.Ask.Preparing != 0 && until < sc.Ask.UntilNs {
+// hurryPrepare leaves a running preparation at most the time within.
+func (g *Registry) hurryPrepare(sc *scope, within time.Duration) {
+	if until := g.entry.WallNs + int64(within); g.follows(longPrepares) && sc.Ask.Preparing != 0 && until < sc.Ask.UntilNs {
 		ask := proto.CloneOf(sc.Ask)
 		ask.UntilNs = until
 		g.replaceAsk(sc, ask)
+	}
+}
+
+// hurryFormerCandidate leaves a session only the default time to prepare for the scopes for which it is no longer a candidate.
+// Their handovers would otherwise wait for a result that nobody can use.
+func (g *Registry) hurryFormerCandidate(s *session) {
+	for _, id := range core.SortedKeys(s.preparing) {
+		if _, campaigns := g.candidacy(s, s.preparing[id]); !campaigns {
+			g.hurryPrepare(s.preparing[id], core.MaxPrepare)
+		}
 	}
 }
 

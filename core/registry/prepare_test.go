@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -72,4 +73,39 @@ func TestALongPrepareDoesNotKeepTheRegistrarFromOtherScopes(t *testing.T) {
 	s.wantMoves(8)
 	s.serve(1)
 	s.wantMoves(0)
+}
+
+func TestALongPrepareIsCutShortIfTheSuccessorCannotBeElected(t *testing.T) {
+	for line, want := range map[string]time.Duration{
+		"cordon b":                   core.MaxPrepare,
+		"cordon b drain=1":           core.MaxPrepare,
+		"cordon b process=p drain=1": core.MaxPrepare,
+		"withdraw 2 kind=custom":     core.MaxPrepare,
+		"withdraw 2 kind=shard":      10 * time.Minute,
+		"cordon c":                   10 * time.Minute,
+	} {
+		t.Run(line, func(t *testing.T) {
+			s := newScript(t, "declare x", "open a stands=custom",
+				"open b stands=custom,shard process=p prepares=1 labels=prepare-timeout-ms:600000", "cordon a drain=1")
+			s.ok("open c stands=custom", line)
+			s.wantDue(want, 1)
+		})
+	}
+}
+
+func TestExplainShowsThatAWorkerFailsToPrepare(t *testing.T) {
+	s := serving(t)
+	c := s.workers("c", "prepares=1")[0]
+	failed := func() bool {
+		e, _ := s.g.Explain(shardID(23), int64(s.wall))
+		return slices.ContainsFunc(e.Candidates, func(c Candidate) bool { return c.PrepareFailed && c.HeldBack == ObstacleOpening })
+	}
+	if s.serve(1); failed() {
+		t.Error("the first Prepare has not failed yet")
+	}
+	s.pass(core.MaxPrepare)
+	s.applyUnchecked(&logpb.Command{RequestId: "insist", Kind: &logpb.Command_Insist{Insist: &logpb.Insist{Leaderships: s.g.Overdue(int64(s.wall), 8)}}})
+	if s.serve(5); len(s.g.sessions[core.SessionID(c)].preparing) == 0 || !failed() {
+		t.Error("the failure is not shown during the next try")
+	}
 }

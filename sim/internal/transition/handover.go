@@ -3,6 +3,8 @@ package transition
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -207,7 +209,7 @@ func (s *Step) cordon(c *logpb.Cordon) {
 		switch sc := a.scope(had.Spec.Id); {
 		case had.Leader == 0, b.orphaned(had), had.Leaving && had.Ask.GetReason() != core.AskShutdown:
 		case !inGroup(b.leader(had), c) || c.Cordoned && !c.Drain:
-			s.want(same(had.Ask, sc.GetAsk()), had.Spec.Id, "changed the handover of %s", had.Spec.Id)
+			s.want(same(s.afterCordon(had.Ask), sc.GetAsk()), had.Spec.Id, "changed the handover of %s", had.Spec.Id)
 		case c.Drain:
 			s.checkDrained(had, sc, c.WithinNs)
 		default:
@@ -215,6 +217,17 @@ func (s *Step) cordon(c *logpb.Cordon) {
 			s.want(ends && sc.GetAsk() == nil || !ends && same(had.Ask, sc.GetAsk()), had.Spec.Id, "left the request {%v}", sc.GetAsk())
 		}
 	}
+}
+
+// afterCordon returns what a cordon leaves of a request. A successor that it excludes has only the default time left to prepare.
+func (s *Step) afterCordon(ask *logpb.Ask) *logpb.Ask {
+	x := s.Before.session(ask.GetPreparing())
+	if x == nil || s.Before.RulesVersion < slowLoadRules || s.Before.excluded(x) || !s.After.excluded(x) {
+		return ask
+	}
+	ask = proto.CloneOf(ask)
+	ask.UntilNs = min(ask.UntilNs, s.WallNs+int64(core.MaxPrepare))
+	return ask
 }
 
 func (s *Step) cordonMember(c *logpb.Cordon) (accepted bool) {
