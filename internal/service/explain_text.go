@@ -349,7 +349,7 @@ func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
 	case c.Obstacle != "":
 		return string(c.Obstacle), e.obstacleText(c)
 	case c.HeldBack != "":
-		return string(c.HeldBack), describeObstacle(c.HeldBack)
+		return string(c.HeldBack), e.whyHeldBack(c)
 	case unmet && e.isAssignee(c):
 		return string(a.Unmet), e.whyUnmet()
 	case unmet:
@@ -365,6 +365,17 @@ func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
 	return "incumbent", "a leader keeps its scope until it fails or is asked to hand over, although this candidate would win an election now"
 }
 
+// whyHeldBack tells a worker that prepares from one that opens shards, because both have the same reason.
+func (e *explanation) whyHeldBack(c registry.Candidate) string {
+	switch ask := e.status.Ask; {
+	case c.HeldBack == registry.ObstacleOpening && c.PrepareFailed:
+		return "it has failed in Prepare or took longer than Options.PrepareTimeout, and is trying again"
+	case ask != nil && ask.Preparing && e.status.Successor == c.Session:
+		return "it is still running Prepare for this scope, which Options.PrepareTimeout limits"
+	}
+	return describeObstacle(c.HeldBack)
+}
+
 var obstacles = map[registry.Obstacle]string{
 	"moving":          "the handover to it is under way",
 	"absent":          "it has no live session",
@@ -375,7 +386,7 @@ var obstacles = map[registry.Obstacle]string{
 	"backing-off":     "it is backing off from the scope",
 	"full":            "it leads as many scopes as one process may",
 	"at-capacity":     "it has as many shards as its capacity allows",
-	"opening":         "it must first open the shards that it has been given",
+	"opening":         "it must first prepare or open the shards that it has been given",
 	"stalled":         "it has long been opening other shards",
 	"failing":         "it has recently failed to open a shard or to prepare within Options.PrepareTimeout, or died with shards, and is tried again after a pause",
 	"unresponsive":    "it is unresponsive",
