@@ -19,8 +19,8 @@ const (
 	lineBytes = 256
 	attrBytes = 48
 	// burstLines that wait together are written only after burstPause. They come from a mass failover, and
-	// formatting them at once would take CPU time from telling the successors.
-	burstLines = 1024
+	// formatting them at once would take CPU time from telling the successors. One batch of elections must count as a burst.
+	burstLines = 256
 	burstPause = 400 * time.Millisecond
 	// yieldLines take about a millisecond, after which other goroutines run. Go would let the writer delay each step of a renewal by ten.
 	yieldLines = 128
