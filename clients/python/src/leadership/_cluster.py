@@ -153,6 +153,7 @@ def _lack_of(found: Json) -> str:
     )
 
 
+@functools.lru_cache(_MAX_ENDPOINTS)
 def _address(url: str) -> tuple[str, int]:
     parts = urllib.parse.urlsplit(url)
     if parts.scheme != "https" or not parts.hostname or parts.path.strip("/"):
@@ -216,6 +217,7 @@ def _parse_file(path: str, text: bytes) -> Json:
         raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
 
 
+@functools.lru_cache(4)
 def _member_of_certificate(text: bytes) -> str:
     """Return NAME from spiffe://CLUSTER/member/NAME. In DER, a URI's length precedes it."""
     pem = re.search(b"-----BEGIN CERTIFICATE-----([^-]*)-----END", text)

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import io
 import json
+import re
 import socket
 import ssl
 import urllib.parse
@@ -13,13 +14,18 @@ from typing import cast
 from . import _clock
 from ._errors import Refused
 from ._loop import Condition, Loop, until
-from ._nodes import FAILURES, MAX_ANSWER, Command, Connections, Failover, Overloaded, Unavailable, read_object
+from ._nodes import FAILURES, MAX_ANSWER, Command, Connections, Failover, Overloaded, Response, Unavailable, read_object
 from ._options import Json
 from ._store import Route
 from ._throttle import Throttle
 
 _FITS_A_BUFFER = 4096  # bytes that an idle socket accepts without blocking
 _CHUNK = 1 << 16  # bytes
+# The head of a success whose only header about the framing or the connection is one Content-Length.
+_OTHER_HEADERS = rb"(?:(?!content-length:|transfer-encoding:|connection:)[\w-]+:[^\r\n]*\r\n)*"
+_PLAIN_HEAD = re.compile(
+    rb"(?-i:HTTP)/1\.1 200 OK\r\n%bcontent-length: (\d{1,9})\r\n%b\r\n" % (_OTHER_HEADERS, _OTHER_HEADERS), re.I
+)
 
 
 class Link(Failover):
@@ -102,9 +108,7 @@ class Link(Failover):
         self.trouble = ""
         return read_object(response)
 
-    async def _receive(
-        self, stream: socket.socket, descriptor: int, patience: float, abort: Condition
-    ) -> http.client.HTTPResponse:
+    async def _receive(self, stream: socket.socket, descriptor: int, patience: float, abort: Condition) -> Response:
         received, deadline = b"", _clock.now() + patience
         while not await until(abort, deadline, descriptor):
             with contextlib.suppress(BlockingIOError, ssl.SSLWantReadError):
@@ -136,8 +140,20 @@ class _Received(io.BytesIO):
         return self
 
 
-def _decode(received: bytes, *, is_all: bool) -> http.client.HTTPResponse | None:
+class _Success(io.BytesIO):
+    """The body of a response with a plain head."""
+
+    status, will_close = 200, False
+
+    def getheader(self, name: str) -> None:
+        """Return nothing, because only the headers of a failure matter."""
+
+
+def _decode(received: bytes, *, is_all: bool) -> Response | None:
     """Return the response once all of it is there."""
+    # http.client parses headers as an email, which would be the largest cost of a job.
+    if (head := _PLAIN_HEAD.match(received)) and len(received) - head.end() == int(head[1]):
+        return _Success(received[head.end() :])
     if not is_all and b"\r\n\r\n" not in received:
         return None
     response = http.client.HTTPResponse(cast(socket.socket, source := _Received(received)))

@@ -12,7 +12,7 @@ import secrets
 import socket
 import urllib.parse
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from . import _clock, _native
 from ._backoff import Backoff, retry_after
@@ -40,6 +40,17 @@ class Overloaded(Unavailable):
 
 
 FAILURES = (OSError, http.client.HTTPException, ValueError, Unavailable)  # of a request that another node may serve
+
+
+class Response(Protocol):
+    """As much of an HTTPResponse as a call needs that reads one JSON object."""
+
+    status: int
+    will_close: bool
+
+    def read(self, size: int, /) -> bytes: ...
+
+    def getheader(self, name: str, /) -> str | None: ...
 
 
 class _Idle(NamedTuple):
@@ -187,7 +198,7 @@ class Failover:
         self._is_suspect = False
         return self._connection
 
-    def _accept(self, response: http.client.HTTPResponse, path: str, due: float) -> None:
+    def _accept(self, response: Response, path: str, due: float) -> None:
         """Note a success, or raise the problem that a response describes."""
         if response.status != 200:
             raise self._error_of(response)
@@ -199,7 +210,7 @@ class Failover:
             self._cluster.accepted = True
             self._cluster.contact.heard()
 
-    def _error_of(self, response: http.client.HTTPResponse) -> Exception:
+    def _error_of(self, response: Response) -> Exception:
         try:
             problem = read_object(response)
         except ValueError:  # a proxy's error page
@@ -339,7 +350,7 @@ class Nodes(Failover):
             pause = 0 if self._aborted or self._give_up() or _clock.now() >= self.deadline else pause - _CHECK_EVERY
 
 
-def read_object(response: http.client.HTTPResponse) -> Json:
+def read_object(response: Response) -> Json:
     answer = json.loads(response.read(MAX_ANSWER))
     if not isinstance(answer, dict):
         raise ValueError("the answer is not a JSON object")

@@ -171,7 +171,8 @@ _processes: dict[int, _Process] = {}  # a fork must use neither its parent's ses
 
 
 def pool_for(identity: Identity) -> Pool:
-    return _processes.setdefault(os.getpid(), _Process()).pool_for(identity)
+    process = _processes.get(pid := os.getpid()) or _processes.setdefault(pid, _Process())
+    return process.pool_for(identity)
 
 
 def close_pools() -> None:

@@ -1,0 +1,80 @@
+"""Changed files and variables apply to the very next call, whatever the package remembers of earlier ones."""
+
+import json
+import os
+import pathlib
+import subprocess
+from typing import Unpack
+from unittest import mock
+
+import leadership
+from leadership._cluster import Cluster
+
+from .support import ClusterCase, needs_nodes
+
+
+def rewrite(path: pathlib.Path, content: str) -> None:
+    """Change a file as within one tick of its clock: the inode, the size and the time of modification stay the same."""
+    path.write_text(content.ljust(4096, "\n"))
+    os.utime(path, (1, 1))
+
+
+@needs_nodes
+class SettingsTest(ClusterCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.calls, self.tls = 0, self.cluster.dir / "tls"
+        for name in "ann", "bob":
+            command = ["omnirelay", "cert", "issue", "member", name, "--out", name, "--force"]
+            subprocess.run(command, cwd=self.tls, check=True, capture_output=True)
+
+    def file_for(self, name: str, directory: pathlib.Path) -> str:
+        member = {"cert": str(directory / f"{name}.pem"), "key": str(directory / f"{name}-key.pem")}
+        return json.dumps({"nodes": self.cluster.file["nodes"], "ca": self.cluster.file["ca"], "clients": {"member": member}})
+
+    def runner(self, **options: Unpack[leadership.JobOptions]) -> leadership.Leader:
+        """Run a job, and return its leader as the cluster sees it."""
+        self.calls += 1
+        options["ttl"] = 60
+        _, leader = leadership.once(f"{self.scope}/{self.calls}", "key", lambda lease: leadership.leader(lease.scope), **options)
+        assert leader
+        return leader
+
+    def test_a_rewritten_cluster_file(self) -> None:
+        path = self.dir / "cluster.json"
+        for name in "ann", "bob", "ann":
+            rewrite(path, self.file_for(name, self.tls))
+            self.assertEqual(self.runner(cluster=path).member, name)
+        rewrite(path, "{")
+        self.assertRaisesRegex(ValueError, "must be JSON", self.runner, cluster=path)
+        path.unlink()
+        self.assertRaises(FileNotFoundError, self.runner, cluster=path)
+
+    def test_a_rewritten_certificate(self) -> None:
+        for name in "ann", "bob":
+            for suffix in ".pem", "-key.pem":
+                rewrite(self.dir / f"own{suffix}", (self.tls / f"{name}{suffix}").read_text())
+            self.assertEqual(self.runner(cert=self.dir / "own.pem", cert_key=self.dir / "own-key.pem").member, name)
+
+    def test_a_link_that_is_swapped_as_in_kubernetes(self) -> None:
+        (self.dir / "cluster.json").symlink_to("..data/cluster.json")
+        for name in "ann", "bob":
+            (self.dir / name).mkdir()
+            rewrite(self.dir / name / "cluster.json", self.file_for(name, self.tls))
+            (self.dir / "..new").symlink_to(name)
+            (self.dir / "..new").replace(self.dir / "..data")
+            self.assertEqual(self.runner(cluster=self.dir).member, name)
+
+    def test_changed_variables(self) -> None:
+        for name in "ann", "bob":
+            rewrite(path := self.dir / f"{name}.json", self.file_for(name, self.tls))
+            with mock.patch.dict(os.environ, OMNIRELAY_CLUSTER=str(path), OMNIRELAY_PROCESS=f"of-{name}"):
+                leader = self.runner()
+            self.assertEqual((leader.member, leader.process), (name, f"of-{name}"))
+
+    def test_a_rewritten_token_file(self) -> None:
+        rewrite(path := self.dir / "token", "one")
+        earlier = Cluster({"token_file": path})
+        rewrite(path, "two")
+        for cluster in earlier, Cluster({"token_file": path}):
+            self.assertEqual(cluster.headers(), {"Authorization": "Bearer two"})
