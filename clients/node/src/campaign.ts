@@ -1,4 +1,5 @@
 import { LeaseEnded, Unavailable } from './errors.js'
+import { Latch, type Signal } from './latch.js'
 import type { Leadership } from './leadership.js'
 import { leaseOf, type Work } from './lease.js'
 import { Member } from './member.js'
@@ -20,7 +21,7 @@ function onlySaysStop(error: unknown): boolean {
 /** One call of run: it campaigns for scopes in one session after another, and calls the work for each election. */
 export class Campaign {
   readonly #member: Member
-  readonly #stopping = new AbortController()
+  readonly #stopping = new Latch()
   readonly #working = new Set<Promise<unknown>>()
   readonly #busy = new Set<string>() // scopes whose work is running or backing off
   readonly #resting = new Set<string>() // those for which the cluster was asked not to elect this session
@@ -31,10 +32,10 @@ export class Campaign {
     this.#member = new Member(settings)
   }
 
-  async run(signal: AbortSignal | undefined): Promise<void> {
+  async run(signal: Signal | undefined): Promise<void> {
     const forget = onAbort(signal, () => { this.#stopping.abort() })
     try {
-      while (!this.#stopping.signal.aborted) await this.#useSession()
+      while (!this.#stopping.aborted) await this.#useSession()
     } catch (error) {
       if (!(error instanceof Unavailable)) throw error
     } finally {
@@ -46,19 +47,19 @@ export class Campaign {
   }
 
   async #useSession(): Promise<void> {
-    const session = await this.#member.open(this.stands, this.#stopping.signal, leadership => void this.#lead(leadership, resignations))
+    const session = await this.#member.open(this.stands, this.#stopping, leadership => void this.#lead(leadership, resignations))
     const resignations = this.#resignations = new Resignations(this.#member.nodes, session)
-    await sleep(Infinity, session.ended, this.#stopping.signal)
+    await sleep(Infinity, session.ended, this.#stopping)
     session.grants.stopAll('the campaign was stopped')
     if (session.failure) throw session.failure
     // Replacing the session releases its scopes, so the work gets the rest of the lease to stop (stop-first).
-    while (this.#working.size > 0 && now() < session.expiry && !this.#stopping.signal.aborted) {
-      await sleep(session.expiry - now(), settled(Promise.all(this.#working)), this.#stopping.signal)
+    while (this.#working.size > 0 && now() < session.expiry && !this.#stopping.aborted) {
+      await sleep(session.expiry - now(), settled(Promise.all(this.#working)), this.#stopping)
     }
   }
 
   async #lead(leadership: Leadership, resignations: Resignations): Promise<void> {
-    const { scope } = leadership.token, stopping = this.#stopping.signal
+    const { scope } = leadership.token, stopping = this.#stopping
     const resign = (rest: boolean): void => {
       if (rest) this.#resting.add(scope)
       resignations.resign(leadership, rest || stopping.aborted)
@@ -76,7 +77,7 @@ export class Campaign {
     this.#working.delete(work)
     if (pause > 0) await sleep(jitter(pause), stopping)
     this.#busy.delete(scope)
-    if (this.#resting.delete(scope) && !this.#stopping.signal.aborted) this.#resignations?.ready(scope)
+    if (this.#resting.delete(scope) && !this.#stopping.aborted) this.#resignations?.ready(scope)
   }
 
   // Resolves to how long to back off before the next election.
@@ -86,7 +87,7 @@ export class Campaign {
     try {
       await perform(this.work, leaseOf(leadership).lease, this.settings.log)
     } catch (error) {
-      if (leadership.held() && !this.#stopping.signal.aborted) resignations.markFailed(leadership)
+      if (leadership.held() && !this.#stopping.aborted) resignations.markFailed(leadership)
       failed = leadership.held() || !onlySaysStop(error)
       if (failed) this.settings.log(`the work for ${scope} failed`, error)
     }

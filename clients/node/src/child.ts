@@ -4,8 +4,9 @@ import { connect, type ClientHttp2Session, type OutgoingHttpHeaders } from 'node
 import type { Socket } from 'node:net'
 import type { Answer } from './answer.js'
 import { Refused } from './errors.js'
+import type { Signal } from './latch.js'
 import { remedy } from './program.js'
-import { after } from './time.js'
+import { after, onAbort } from './time.js'
 import { exitKey } from './witness.js'
 
 const maxChildren = 64
@@ -82,10 +83,12 @@ function start(program: string, registry: string | undefined, ended: () => void)
 
 /** Resolves when the response begins. Aborting the signal also ends the response's body. */
 export function ask(
-  session: ClientHttp2Session, headers: OutgoingHttpHeaders, body: string | undefined, signal: AbortSignal,
+  session: ClientHttp2Session, headers: OutgoingHttpHeaders, body: string | undefined, signal: Signal,
 ): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const stream = session.request(headers, { signal, endStream: body === undefined })
+    const controller = new AbortController() // only a real signal resets the stream with the code CANCEL
+    const stream = session.request(headers, { signal: controller.signal, endStream: body === undefined })
+    stream.on('close', onAbort(signal, () => { controller.abort() }))
     stream.on('error', reject).on('close', () => { reject(new Error('the child process has ended')) })
     stream.on('response', answer => { resolve({ status: answer[':status'] ?? 0, headers: answer, body: stream }) })
     if (body !== undefined) stream.end(body)

@@ -1,21 +1,22 @@
 // The requests that go on after their call has returned. They do not keep the process alive.
+import { Latch, type Signal } from './latch.js'
 import { afterIdle } from './time.js'
 
-const pending = new Set<AbortController>()
+const pending = new Set<Latch>()
 
 /** Calls `use` with a signal that is aborted after a time, or by {@link endCleanUps}. */
-export async function cleanUp<T>(ms: number, use: (giveUp: AbortSignal) => Promise<T>): Promise<T> {
-  const controller = new AbortController(), cancel = afterIdle(ms, () => { controller.abort() })
-  pending.add(controller)
+export async function cleanUp<T>(ms: number, use: (giveUp: Signal) => Promise<T>): Promise<T> {
+  const latch = new Latch(), cancel = afterIdle(ms, () => { latch.abort() })
+  pending.add(latch)
   try {
-    return await use(controller.signal)
+    return await use(latch)
   } finally {
-    pending.delete(controller)
+    pending.delete(latch)
     cancel()
   }
 }
 
 /** After close(), their requests would start the child process again. */
 export function endCleanUps(): void {
-  for (const controller of pending) controller.abort()
+  for (const latch of pending) latch.abort()
 }

@@ -25,12 +25,14 @@ interface ClusterFile {
 
 const maxBytes = 1 << 20
 
+let latest: { file: string, content: Buffer, cluster: Readonly<Cluster> } | undefined // every call reads the file, but few must parse it
+
 /** Returns the path, or else the first cluster file in the places in which the Go SDK looks. */
 export function findCluster(path = process.env.OMNIRELAY_CLUSTER): string | undefined {
   return path || ['.dev/cluster.json', join(userConfig(), 'omnirelay/cluster.json'), '/etc/omnirelay/cluster.json'].find(existsSync)
 }
 
-export function readCluster(path?: string): Cluster {
+export function readCluster(path?: string): Readonly<Cluster> {
   let file = findCluster(path)
   if (!file) {
     throw new Error('no cluster file found; pass a database URL as store, start a cluster with `leaderd dev`, set OMNIRELAY_CLUSTER, ' +
@@ -43,7 +45,11 @@ export function readCluster(path?: string): Cluster {
     file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
     const status = statSync(file)
     if (!status.isFile() || status.size > maxBytes) throw new Error('it is not a regular file of at most 1 MiB')
-    return parse(new TextDecoder().decode(readFileSync(file)), file) // the decoder drops a byte order mark
+    const content = readFileSync(file)
+    if (latest?.file !== file || !latest.content.equals(content)) {
+      latest = { file, content, cluster: parse(new TextDecoder().decode(content), file) } // the decoder drops a byte order mark
+    }
+    return latest.cluster
   } catch (cause) {
     throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${messageOf(cause)}`, { cause })
   }

@@ -2,6 +2,7 @@ import { request, type Agent } from 'node:https'
 import type { Answer } from './answer.js'
 import { DatedAgent } from './certificate.js'
 import { ask, child } from './child.js'
+import { Latch, type Signal } from './latch.js'
 import type { Settings } from './settings.js'
 import { retire, type Sockets } from './sockets.js'
 import type { Store } from './store.js'
@@ -22,14 +23,14 @@ export interface Call {
 
 /** The HTTPS connections to one node, or in direct mode the way to the child process. */
 export class Connection {
-  readonly #left = new AbortController()
+  readonly #left = new Latch()
   #agents: Record<'shared' | 'apart', DatedAgent> | undefined
 
   constructor(readonly settings: Settings, readonly url: URL, private readonly sockets?: Sockets) {}
 
   /** Aborted once new calls go to another node. */
-  get left(): AbortSignal {
-    return this.#left.signal
+  get left(): Signal {
+    return this.#left
   }
 
   /** Whether its own sockets have a certificate that was renewed since. The next call replaces them. */
@@ -38,20 +39,19 @@ export class Connection {
   }
 
   /** Resolves when the response begins. Aborting the signal also ends the response's body. */
-  send(call: Call, signal: AbortSignal): Promise<Answer> {
+  send(call: Call, signal: Signal): Promise<Answer> {
     const { store } = this.settings
     return store ? sendToChild(store, call, signal) : this.#sendToNode(call, signal)
   }
 
-  #sendToNode({ path, body, headers, apart, background, connected }: Call, signal: AbortSignal): Promise<Answer> {
+  #sendToNode({ path, body, headers, apart, background, connected }: Call, signal: Signal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the bearer function may hang
       this.settings.bearer().then(bearer => {
         forget()
-        signal.throwIfAborted()
-        request(new URL(path, this.url), {
+        if (signal.aborted) throw signal.reason
+        const sent = request(new URL(path, this.url), {
           agent: this.#agent(apart),
-          signal,
           method: body ? 'POST' : 'GET',
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
         }, response => {
@@ -61,7 +61,8 @@ export class Connection {
           if (!connected || !socket.connecting) return
           const began = now()
           for (const step of ['connect', 'secureConnect']) socket.once(step, () => { connected(now() - began) })
-        }).on('error', reject).end(body && JSON.stringify(body))
+        }).on('error', reject)
+        sent.on('close', onAbort(signal, () => sent.destroy(new Error('the request was aborted')))).end(body && JSON.stringify(body))
         if (this.left.aborted) this.leave()
       }).catch(reject)
     })
@@ -83,13 +84,13 @@ export class Connection {
   }
 }
 
-function sendToChild(store: Store, { path, body, headers }: Call, signal: AbortSignal): Promise<Answer> {
+function sendToChild(store: Store, { path, body, headers }: Call, signal: Signal): Promise<Answer> {
   const request = { ':path': path, ':method': body ? 'POST' : 'GET', ...body && { 'Content-Type': 'application/json' } }
   return new Promise((resolve, reject) => {
-    signal.throwIfAborted()
+    if (signal.aborted) throw signal.reason
     const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the child may be slow to start
     child(store.program, store.registry).finally(forget).then(session => {
-      signal.throwIfAborted()
+      if (signal.aborted) throw signal.reason
       return ask(session, { ...request, ...headers, ...store.headers }, body && JSON.stringify(body), signal)
     }).then(resolve, reject)
   })

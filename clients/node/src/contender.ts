@@ -4,6 +4,7 @@ import type { Obstacle, Outcome, Permission, TakeAnswer, TakeRequest } from './a
 import { Claim, takePath } from './claim.js'
 import { Busy, GaveUp, isRefused, LeadershipError, Unavailable } from './errors.js'
 import { ifSet, type Key } from './key.js'
+import { Latch, type Signal } from './latch.js'
 import { leaderOf, ledBy } from './leaders.js'
 import type { Leadership } from './leadership.js'
 import { Lines } from './lines.js'
@@ -16,7 +17,7 @@ import type { Stand } from './scope.js'
 import type { Session } from './session.js'
 import type { Settings } from './settings.js'
 import type { Slot } from './shared-session.js'
-import { afterIdle, idle, jitter, now, onAbort, toDuration, untilAny } from './time.js'
+import { afterIdle, idle, jitter, now, onAbort, roughlyNow, toDuration, untilAny } from './time.js'
 
 const pollEvery = 250, reportEvery = 2000, retryAfter = 1000
 const firstPause = 10 // before a call that must not wait asks why it does
@@ -36,11 +37,11 @@ export interface Wish {
   /** When the timeout ends. */
   deadline: number
   /** Aborted when no further wait may begin. A pending request may still win the scope. */
-  over: AbortSignal
+  over: Signal
   /** Aborted when it is too late even for a first try. */
-  late: AbortSignal
+  late: Signal
   /** Aborted when the caller no longer wants the scope. */
-  left: AbortSignal
+  left: Signal
   endWait(error: unknown): void
 }
 
@@ -58,10 +59,10 @@ export class Contender {
   readonly #lines: Lines<Contender>
   readonly #claim: Claim
   readonly #callId = randomUUID()
-  readonly #asked = new AbortController()
+  readonly #asked = new Latch()
   #obstacle: Obstacle | undefined
   #busy: Error | undefined
-  #watching: AbortController | undefined
+  #watching: Latch | undefined
   #cancelReport: (() => void) | undefined
   #runs = 0 // that this call has asked to begin
   #pending: Promise<unknown> | undefined // the requests that were started while the work ran
@@ -87,7 +88,7 @@ export class Contender {
   }
 
   /** See {@link Contact.outwait}. */
-  outwait(least: number, limit: number, ...signals: AbortSignal[]): Promise<void> {
+  outwait(least: number, limit: number, ...signals: Signal[]): Promise<void> {
     const { sockets } = this.#pool
     const ask = async (): Promise<number> =>
       (await new Nodes(this.settings, { uses: sockets }).call<{ remainingMs: number }>({ path: '/contact' })).remainingMs
@@ -95,7 +96,7 @@ export class Contender {
   }
 
   // Aborted when the call must ask for the scope no more.
-  get #spent(): AbortSignal {
+  get #spent(): Signal {
     return this.#hasWaited ? this.wish.over : this.wish.late
   }
 
@@ -115,14 +116,14 @@ export class Contender {
     if (this.key) this.#report(this.key, '')
     try {
       for (let step = 'take'; !this.#spent.aborted;) {
-        const obstacle = this.#obstacle?.detail, again = now() + pollEvery
+        const obstacle = this.#obstacle?.detail, again = roughlyNow() + pollEvery
         const next = await (step === 'take' ? this.#take() : step === 'watch' ? this.#watch(longPoll.wait) : this.#campaign())
           .catch((error: unknown) => this.#outwaitLimit(error).then(() => step))
         if (typeof next !== 'string') return next
         await this.#claim.release()
         const repeats = next === step && this.#obstacle?.detail === obstacle
         this.#hasWaited ||= repeats || step !== 'take' || next === 'watch'
-        if (repeats) await idle(again - now(), over)
+        if (repeats) await idle(again - roughlyNow(), over)
         step = next
       }
       throw new Unavailable('the wait has ended')
@@ -183,7 +184,7 @@ export class Contender {
   // Sends TakeRun. With `wait`, it only watches.
   async #ask(wait?: string): Promise<TakeAnswer> {
     const { key, settings, wish: { scope, stand, waits, options, over, late, left } } = this, claim = this.#claim
-    const since = key?.due.revision, sent = now()
+    const since = key?.due.revision, sent = roughlyNow()
     const request: TakeRequest = {
       ...key ? { ...key.fields, ...key.times, since } : { scope, lock: true },
       callId: this.#callId, stand, timeout: ifSet(options.timeout), noWait: !waits, fixedTtl: settings.fixedTtl, shareSession: true,
@@ -196,7 +197,7 @@ export class Contender {
     const askOldNode = key && (() => askKey(claim.nodes, key, wait === longPoll.wait, this.#spent))
     const answer = await this.#pool.oldNodes.take(request, send, askOldNode)
     const { next, fenceToken } = answer
-    this.#firstAnswerTook ||= now() - sent
+    this.#firstAnswerTook ||= roughlyNow() - sent
     this.#asked.abort('answered')
     if (key && fenceToken && next !== 'run') await claim.giveBack(fenceToken) // an earlier attempt began a run, which has ended
     key?.accept(answer)
@@ -217,7 +218,7 @@ export class Contender {
     await idle(Infinity, session.ready, session.ended, left)
     if (left.aborted) return 'take'
     if (answer.grant) session.adopt(answer.grant, revision)
-    await idle(pollEvery, slot.won.signal, session.ended, left) // the view is on its way, unless the run was lost
+    await idle(pollEvery, slot.won, session.ended, left) // the view is on its way, unless the run was lost
     if (!slot.leadership) await session.catchUp(revision, nodes, left)
     if (session.failure) throw session.failure
     if (slot.leadership?.held()) return { leadership: slot.leadership, session, permission: answer }
@@ -240,7 +241,7 @@ export class Contender {
     }
     // The service orders jobs by their first requests, so those that are ahead in line must ask first.
     for (const other of this.settings.store && waits ? this.#lines.before(scope, this).reverse() : []) {
-      if (other.key) await idle(Infinity, other.#asked.signal, other.wish.left, turn, over)
+      if (other.key) await idle(Infinity, other.#asked, other.wish.left, turn, over)
     }
     return turn.aborted
   }
@@ -259,7 +260,7 @@ export class Contender {
       await untilAny([this.#spent, session.ended], giveUp => claim.stand(slot, giveUp))
         .catch((error: unknown) => { if (session.valid()) throw error })
       await idle(Infinity, session.ready, session.ended, this.wish.left)
-      await this.#waitFor(slot.won.signal, session.ended)
+      await this.#waitFor(slot.won, session.ended)
       if (session.failure) throw session.failure
       const { leadership } = slot, permission = leadership?.held() && (key ? await this.#begin(slot, leadership, key) : {})
       return permission && leadership?.held() ? { leadership, session, permission } : 'campaign'
@@ -270,7 +271,7 @@ export class Contender {
   }
 
   // Waits in line or as a candidate. It asks for the reason only if the log or an error needs it.
-  async #waitFor(...goals: AbortSignal[]): Promise<void> {
+  async #waitFor(...goals: Signal[]): Promise<void> {
     const { waits, over, left } = this.wish, isDecided = (): boolean => left.aborted || goals.some(goal => goal.aborted)
     let pause = !waits ? firstPause : this.key ? 0.75 * reportEvery : Infinity // just before the first report
     const early = this.patience - lateBy // a far registry is asked early, so that its silence shows in time
@@ -292,7 +293,7 @@ export class Contender {
     return this.#obstacle?.kind === 'limited' && !this.#claim.slot ? this.#obstacle : undefined
   }
 
-  async #explain(giveUp: AbortSignal, linearizable: boolean): Promise<void> {
+  async #explain(giveUp: Signal, linearizable: boolean): Promise<void> {
     const first = this.#first, { slot } = first.#claim, local = first.#asObstacle()
     if (first.#hasLeft) return // its scope is about to be free
     if (local) this.#note(local, true)
@@ -303,7 +304,7 @@ export class Contender {
 
   // Ends a candidate's wait as soon as the key must not run.
   async #watchKey(key: Key): Promise<void> {
-    const { signal } = this.#watching = new AbortController(), nodes = new Nodes(this.settings, { uses: this.#pool.sockets })
+    const signal = this.#watching = new Latch(), nodes = new Nodes(this.settings, { uses: this.#pool.sockets })
     try {
       for (let next = this.#obstacle?.detail === vacant && this.#first === this ? now() + watchAfter : 0; ;) {
         await idle(next - now(), signal)

@@ -1,5 +1,6 @@
 import type { Token } from './api.js'
 import { isRefused } from './errors.js'
+import type { Signal } from './latch.js'
 import type { Nodes } from './nodes.js'
 
 /** The leader of a scope, as others see it. */
@@ -29,7 +30,7 @@ export function ledBy({ member, process, fence }: NamedLeader): string {
 
 /** Reads the leader of a scope, including every change that was acknowledged before the call. */
 export async function readLeader(
-  nodes: Nodes, scope: string, giveUp: AbortSignal | undefined,
+  nodes: Nodes, scope: string, giveUp: Signal | undefined,
 ): Promise<{ leader: Leader | undefined, revision: number }> {
   const path = `/control/leaders?linearizable=true&scope=${encodeURIComponent(scope)}`
   try {

@@ -1,14 +1,16 @@
 import type { Claim, Token } from './api.js'
 import { LeaseEnded } from './errors.js'
+import { Latch, type Signal } from './latch.js'
 import type { Log } from './log.js'
 import { settled, sleep } from './time.js'
 
 /** One election of this process for one scope. The work sees it through a Lease. */
 export class Leadership {
   readonly claim: Claim
-  readonly #stopped = new AbortController()
-  readonly #revoked = new AbortController()
-  readonly #lost = new AbortController()
+  readonly #stopped = new Latch()
+  readonly #revoked = new Latch()
+  readonly #lost = new Latch()
+  #controller: AbortController | undefined
   #over = false // another process may lead; during a handover, that is later than the order to stop
 
   constructor(readonly token: Token, private readonly leaseIsValid: () => boolean, public log: Log) {
@@ -16,13 +18,22 @@ export class Leadership {
   }
 
   /** Aborted when the work must stop. */
-  get stopped(): AbortSignal {
-    return this.#stopped.signal
+  get stopped(): Signal {
+    return this.#stopped
+  }
+
+  /** The same for the work. Most work never asks for it. */
+  get signal(): AbortSignal {
+    if (!this.#controller) {
+      this.#controller = new AbortController()
+      if (this.stopped.aborted) this.#controller.abort(this.stopped.reason)
+    }
+    return this.#controller.signal
   }
 
   /** Aborted when the lease or the cluster has ended the leadership. */
-  get lost(): AbortSignal {
-    return this.#lost.signal
+  get lost(): Signal {
+    return this.#lost
   }
 
   /** Reads the clock, because a timer fires late after a pause or a blocked event loop (check-first). */
@@ -31,7 +42,9 @@ export class Leadership {
   }
 
   stop(why: string): void {
-    if (!this.stopped.aborted) this.#stopped.abort(new LeaseEnded(`this process must stop leading ${this.token.scope}: ${why}`))
+    if (this.stopped.aborted) return
+    this.#stopped.abort(new LeaseEnded(`this process must stop leading ${this.token.scope}: ${why}`))
+    this.#controller?.abort(this.stopped.reason)
   }
 
   /** Stops the work because another process may lead now. It logs that once, unless the work has settled. */
@@ -53,7 +66,7 @@ export class Leadership {
   async outlast(work: Promise<unknown>, grace: number): Promise<boolean> {
     const done = settled(work)
     await sleep(Infinity, done, this.stopped)
-    await sleep(grace, done, this.#revoked.signal)
+    await sleep(grace, done, this.#revoked)
     this.leaseIsValid() // after a pause, the work may settle before the lease's timer fires
     if (!done.aborted) this.lose('the work has not stopped in time; releasing the scope anyway')
     this.#over = true

@@ -54,7 +54,7 @@ export function leaseOf(leadership: Leadership): { lease: Lease, told: () => boo
     get signal() {
       informed = true
       leadership.held() // aborts the signal if its timer is late
-      return stopped
+      return leadership.signal
     },
     check() {
       if (!held()) throw stopped.reason

@@ -1,8 +1,10 @@
-const atOnce = AbortSignal.abort('first')
+import { Latch, type Signal } from './latch.js'
+
+const atOnce = Latch.aborted()
 
 /** The registry cannot tell two calls of one session apart, so a pool's calls for one scope take turns. */
 export class Lines<W extends { arrival: number }> {
-  readonly #lines = new Map<string, { waiter: W, turn?: AbortController }[]>()
+  readonly #lines = new Map<string, { waiter: W, turn?: Latch }[]>()
 
   first(scope: string): W | undefined {
     return this.#lines.get(scope)?.[0]?.waiter
@@ -14,15 +16,15 @@ export class Lines<W extends { arrival: number }> {
   }
 
   /** The signal announces the turn. A waiter that comes back goes before those that arrived after it, except the first in line. */
-  enter(scope: string, waiter: W): AbortSignal {
+  enter(scope: string, waiter: W): Signal {
     const line = this.#lines.get(scope) ?? [{ waiter }]
     let place = line.find(each => each.waiter === waiter)
     if (!place) {
       const later = line.findIndex((each, index) => index > 0 && each.waiter.arrival > waiter.arrival)
-      line.splice(later < 0 ? line.length : later, 0, place = { waiter, turn: new AbortController() })
+      line.splice(later < 0 ? line.length : later, 0, place = { waiter, turn: new Latch() })
     }
     this.#lines.set(scope, line)
-    return place.turn?.signal ?? atOnce
+    return place.turn ?? atOnce
   }
 
   leave(scope: string, waiter: W): void {

@@ -1,5 +1,6 @@
 import type { Failures, Opened } from './api.js'
 import { isRefused, Unavailable } from './errors.js'
+import type { Signal } from './latch.js'
 import type { Leadership } from './leadership.js'
 import { Nodes } from './nodes.js'
 import type { Stand } from './scope.js'
@@ -37,7 +38,7 @@ export class Member {
    * Opens a session in place of the previous one, whose work must have stopped or whose lease must be over.
    * It throws Unavailable if `giveUp` is aborted first.
    */
-  async open(stands: Stand[], giveUp: AbortSignal, elected: (leadership: Leadership, session: Session) => void): Promise<Session> {
+  async open(stands: Stand[], giveUp: Signal, elected: (leadership: Leadership, session: Session) => void): Promise<Session> {
     this.#session?.end('the session was replaced')
     const early = this.#openedAt + openEvery - now()
     if (early > 0) await sleep(early, giveUp)
@@ -63,7 +64,7 @@ export class Member {
     this.nodes.leave(this.nodes.current)
   }
 
-  async #request(body: object, giveUp: AbortSignal): Promise<Opened> {
+  async #request(body: object, giveUp: Signal): Promise<Opened> {
     for (let warned = false; ; warned = true) {
       try {
         return await this.nodes.command<Opened>('/control/sessions', { ...body, ttl: toDuration(this.settings.ttl) }, giveUp, ['process'])

@@ -3,11 +3,12 @@ import { readJson, type Answer } from './answer.js'
 import { Backoff } from './backoff.js'
 import { Connection, type Call } from './connection.js'
 import { isRefused, messageOf, Refused, Unavailable } from './errors.js'
+import { Latch, type Signal } from './latch.js'
 import type { Log } from './log.js'
 import type { Settings } from './settings.js'
 import { Silence, TimedOut } from './silence.js'
 import type { Sockets } from './sockets.js'
-import { after, idle, jitter, now, onAbort, sleep } from './time.js'
+import { after, idle, jitter, onAbort, roughlyNow, sleep } from './time.js'
 
 /** How long a node may hold a call that waits for a change. */
 export const longPoll = { wait: '4s', timeout: 6000 }
@@ -22,13 +23,13 @@ interface Attempt extends Call {
   /** The default is the current connection. */
   via?: Connection | undefined
   /** Cancels the call, which does not count against the node. */
-  cancel?: (AbortSignal | undefined)[]
+  cancel?: (Signal | undefined)[]
   /** Error codes that are thrown as Refused, without leaving the node. */
   expect?: string[]
   /** Counts the failures of a call that is repeated. Without it, the timeout stays short and Retry-After is ignored. */
   backoff?: Backoff | undefined
   /** Takes back the time that `backoff` adds to the timeout. */
-  giveUp?: AbortSignal | undefined
+  giveUp?: Signal | undefined
 }
 
 /** The calls of a pool do not keep the process alive. */
@@ -72,10 +73,10 @@ export class Nodes {
   }
 
   /** Connects to the next node in advance, or keeps that connection from being closed as idle. A failure is harmless. */
-  async warm(cancel: AbortSignal): Promise<void> {
-    const controller = new AbortController(), abort = (): void => { controller.abort() }
+  async warm(cancel: Signal): Promise<void> {
+    const latch = new Latch(), abort = (): void => { latch.abort() }
     const cancels = [after(warmWithin, abort), onAbort(cancel, abort)]
-    await this.spare().send({ path: '/healthz' }, controller.signal).then(readJson).catch(() => undefined)
+    await this.spare().send({ path: '/healthz' }, latch).then(readJson).catch(() => undefined)
     for (const each of cancels) each()
   }
 
@@ -101,30 +102,30 @@ export class Nodes {
 
   async #send<T>(attempt: Attempt): Promise<T> {
     this.#follow()
-    const connection = attempt.via ?? this.#connection, controller = new AbortController()
+    const connection = attempt.via ?? this.#connection, latch = new Latch()
     const { store, ttl } = this.settings // direct mode has no other node to try
     const timeout = store ? longPoll.timeout : attempt.timeout ?? Math.min(Math.max(ttl / 4, 250), longPoll.timeout)
-    const abort = (): void => { controller.abort() }
-    const { path, backoff, giveUp } = attempt, sent = now(), background = attempt.apart ?? this.#isPooled
+    const abort = (): void => { latch.abort() }
+    const { path, backoff, giveUp } = attempt, sent = roughlyNow(), background = attempt.apart ?? this.#isPooled
     const longest = backoff?.timeout(timeout, path === this.#slow.path && sent < this.#slow.until) ?? timeout
     const silence = new Silence({ usual: timeout, longest, giveUp, keepsAlive: !background }, abort)
     const cancels = attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []
     const contact = store ? undefined : (this.sharing.uses ?? this.sharing.steers)?.contact
     const connected = (took: number): void => {
       contact?.connected(took)
-      if (contact && !controller.signal.aborted) silence.restart() // the handshakes with a far node would use up the timeout
+      if (contact && !latch.aborted) silence.restart() // the handshakes with a far node would use up the timeout
     }
     try {
-      const response = await connection.send({ ...attempt, background, connected }, controller.signal)
+      const response = await connection.send({ ...attempt, background, connected }, latch)
       const answer = await readJson(await accepted(response, this.settings), () => { silence.restart() })
       this.served()
       contact?.heard()
-      if (backoff && now() - sent > timeout) this.#slow = { path, until: now() + slowFor }
+      if (backoff && roughlyNow() - sent > timeout) this.#slow = { path, until: roughlyNow() + slowFor }
       return answer as T
     } catch (error) {
       if (attempt.cancel?.some(signal => signal?.aborted)) throw new Unavailable('the call was cancelled')
       if (attempt.expect && isRefused(error, ...attempt.expect)) throw error
-      if (!controller.signal.aborted) throw this.failed(connection, error, backoff)
+      if (!latch.aborted) throw this.failed(connection, error, backoff)
       this.sharing.uses?.closeIdleFor(timeout / 2) // the others still deliver
       throw this.failed(connection, new TimedOut(`no answer within ${longest} ms`), backoff)
     } finally {
@@ -134,7 +135,7 @@ export class Nodes {
   }
 
   /** Repeats a call until a node answers. It throws Unavailable if an attempt fails and `giveUp` is aborted. */
-  async insist<T>(attempt: Attempt, giveUp: AbortSignal | undefined): Promise<T> {
+  async insist<T>(attempt: Attempt, giveUp: Signal | undefined): Promise<T> {
     for (const backoff = this.newBackoff(); ;) {
       try {
         return await this.call<T>({ ...attempt, backoff, giveUp })
@@ -151,7 +152,7 @@ export class Nodes {
    * Nodes before 0.4 refuse the fields that they do not know. The call is then repeated without those listed in `optional`.
    * If the body or its field `open` has a `base`, a revision from before the call, the cluster never executes a delayed copy.
    */
-  async command<T>(path: string, body: object, giveUp: AbortSignal, optional: string[] = []): Promise<T> {
+  async command<T>(path: string, body: object, giveUp: Signal, optional: string[] = []): Promise<T> {
     const fields: Record<string, unknown> = { ...body, requestId: randomUUID() }
     const based = (fields.open ?? fields) as { base?: number }
     for (this.inDoubt = false; ;) {
@@ -175,7 +176,7 @@ export class Nodes {
   }
 
   /** Waits before a retry, longer after each failure. Without `backoff`, the pause suits a lease that is running out. */
-  pause(signal: AbortSignal | undefined, backoff?: Backoff): Promise<void> {
+  pause(signal: Signal | undefined, backoff?: Backoff): Promise<void> {
     const ms = backoff?.nextPause() ?? jitter(Math.min(10 * this.#failures, this.settings.ttl / 8, 1000))
     return this.#isPooled ? idle(ms, signal) : sleep(ms, signal)
   }

@@ -1,10 +1,11 @@
 // What jobs and locks need only for nodes and child processes before 0.7. It answers as a current node would. Add nothing here.
-import type { KeyAnswer, Obstacle, Resignation, TakeAnswer, TakeRequest, Token } from './api.js'
+import type { KeyAnswer, Obstacle, Opened, Resignation, TakeAnswer, TakeRequest, Token } from './api.js'
 import { isRefused, isUnsupported, Refused, Unavailable } from './errors.js'
 import type { Key } from './key.js'
+import type { Signal } from './latch.js'
 import { leaderOf, ledBy } from './leaders.js'
 import { longPoll, type Nodes } from './nodes.js'
-import type { Slot } from './shared-session.js'
+import type { Session } from './session.js'
 import { now } from './time.js'
 
 /** The fields of BeginRun without which an older node runs a job correctly. */
@@ -15,9 +16,9 @@ const askAgain = 60_000
 interface Question {
   nodes: Nodes
   /** Where this process campaigns. */
-  slot: Slot
+  slot: { scope: string, shared: { opened: Opened, session: Session } }
   linearizable: boolean
-  giveUp: AbortSignal
+  giveUp: Signal
 }
 
 interface Explained {
@@ -83,7 +84,7 @@ export class OldNodes {
 }
 
 /** Resolves to the answer to AwaitKey. Before protocol 5, there is only the list of completed keys. */
-export async function askKey(nodes: Nodes, { fields, due }: Key, waits: boolean, giveUp: AbortSignal): Promise<KeyAnswer> {
+export async function askKey(nodes: Nodes, { fields, due }: Key, waits: boolean, giveUp: Signal): Promise<KeyAnswer> {
   try {
     const body = { ...fields, since: due.revision, wait: waits ? longPoll.wait : undefined }
     return await nodes.insist({ path: '/control/jobs/await', body, cancel: [giveUp], ...waits && { timeout: longPoll.timeout } }, giveUp)
@@ -103,7 +104,7 @@ export function withoutUnstarted({ finished = [], rests = [] }: Resignation, err
 }
 
 /** Describes the cordon of a scope. Resolves to undefined if there is none, or if no node says, as one before 0.5 cannot. */
-async function readScopeCordon(nodes: Nodes, scope: string, giveUp: AbortSignal): Promise<string | undefined> {
+async function readScopeCordon(nodes: Nodes, scope: string, giveUp: Signal): Promise<string | undefined> {
   try {
     const path = `/control/scopes/cordons?linearizable=true&scope=${encodeURIComponent(scope)}`
     const { cordons = [] } = await nodes.call<{ cordons?: unknown[] }>({ path, cancel: [giveUp] })
@@ -115,7 +116,7 @@ async function readScopeCordon(nodes: Nodes, scope: string, giveUp: AbortSignal)
 }
 
 /** Describes the cordon that keeps a session from being elected. Resolves to undefined if there is none, or if no node says. */
-async function readCordon(nodes: Nodes, member: string, session: number, giveUp: AbortSignal): Promise<string | undefined> {
+async function readCordon(nodes: Nodes, member: string, session: number, giveUp: Signal): Promise<string | undefined> {
   const list = <T>(what: string): Promise<T> =>
     nodes.call<T>({ path: `/control/${what}?linearizable=true&memberId=${encodeURIComponent(member)}`, cancel: [giveUp] })
   try {

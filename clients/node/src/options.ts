@@ -103,10 +103,10 @@ export const periodNames: Names<PeriodOptions> = { ...jobNames, timeZone: true }
 export const readNames: Names<ReadOptions> = { signal: true }
 
 /** Refuses unknown options, because a misspelled one could run a job twice. */
-export function checkNames(owner: string, options: unknown, names: object): void {
+export function checkNames(owner: string, options: unknown, ...known: object[]): void {
   if (typeof options !== 'object' || options === null) throw new TypeError(`the options of ${owner} must be an object`)
-  const unknown = Object.keys(options).find(name => !Object.hasOwn(names, name))
+  const unknown = Object.keys(options).find(name => !known.some(names => Object.hasOwn(names, name)))
   if (unknown !== undefined) {
-    throw new TypeError(`unknown option "${unknown.slice(0, 80)}"; ${owner} takes ${Object.keys(names).join(', ')}`)
+    throw new TypeError(`unknown option "${unknown.slice(0, 80)}"; ${owner} takes ${known.flatMap(Object.keys).join(', ')}`)
   }
 }

@@ -1,6 +1,7 @@
 // How long a call may outlast its timeout to finish its first try, a take that it has sent, or its release. It may do so only
 // while the registry keeps answering (internal/base/overtime).
-import { now, sleep } from './time.js'
+import type { Signal } from './latch.js'
+import { now, roughlyNow, sleep } from './time.js'
 
 /** How long a call waits for a pending request after its cancellation, or after its timeout if the registry is silent. */
 export const lateBy = 250
@@ -23,7 +24,7 @@ export class Contact {
   #staleAt = 0 // when the child's latest answer is too old to give up on, as after a stall of this process
 
   heard(remaining = silence): void {
-    this.#until = Math.max(this.#until, now() + remaining)
+    this.#until = Math.max(this.#until, roughlyNow() + remaining)
   }
 
   /** A node that cannot serve completes handshakes too, so each step shows only how far away the next answer is. */
@@ -35,7 +36,7 @@ export class Contact {
    * Waits until `least`, and then while the registry keeps answering, but not beyond `limit`. In direct mode, `ask` gets the
    * remaining time from the child process, which alone sees the store.
    */
-  async outwait(least: number, limit: number, ask: (() => Promise<number>) | undefined, ...signals: AbortSignal[]): Promise<void> {
+  async outwait(least: number, limit: number, ask: (() => Promise<number>) | undefined, ...signals: Signal[]): Promise<void> {
     await sleep(least - lateBy - now() + askEvery, ...signals)
     while (!signals.some(signal => signal.aborted)) {
       const left = Math.max(least, Math.min(this.#until, limit)) - now()

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Opened } from './api.js'
+import { Latch } from './latch.js'
 import { OldNodes } from './old-nodes.js'
 import type { Settings } from './settings.js'
 import { keepIdle, SharedSession, type Offer } from './shared-session.js'
@@ -29,7 +30,7 @@ export class Pool {
   /** Takes with the same value open one session. */
   opening = randomUUID()
   /** It is not aborted while a request may open the session that the other calls wait for. */
-  opened = AbortSignal.abort()
+  opened = Latch.aborted()
   #calls = 0
   #cancelIdle: (() => void) | undefined
 
@@ -85,10 +86,8 @@ export class Pool {
     if (opening === this.opening) this.opening = randomUUID()
   }
 
-  /** Makes the other calls wait until the returned controller is aborted. */
-  beginOpening(): AbortController {
-    const controller = new AbortController()
-    this.opened = controller.signal
-    return controller
+  /** Makes the other calls wait until the returned latch is aborted. */
+  beginOpening(): Latch {
+    return this.opened = new Latch()
   }
 }

@@ -3,6 +3,7 @@ import type { Backoff } from './backoff.js'
 import type { Connection } from './connection.js'
 import { isRefused, isUnsupported, messageOf, Refused, Unavailable } from './errors.js'
 import { Grants } from './grants.js'
+import { Latch, type Signal } from './latch.js'
 import { Leadership } from './leadership.js'
 import { longPoll, type Nodes } from './nodes.js'
 import type { Settings } from './settings.js'
@@ -26,8 +27,8 @@ export class Session {
   failure: Error | undefined
   /** If it is set, a denied keepalive calls it, and ends the session only if the lease runs out. */
   denied: (() => void) | undefined
-  readonly #ended = new AbortController()
-  readonly #viewed = new AbortController()
+  readonly #ended = new Latch()
+  readonly #viewed = new Latch()
   readonly #interval: number
   readonly #short: boolean
   #acknowledged = false
@@ -35,7 +36,7 @@ export class Session {
   #denial: Refused | undefined // of the latest keepalive
   #number = 0
   #renewedAt = Infinity // when the latest acknowledged keepalive was sent
-  #renewed = new AbortController()
+  #renewed = new Latch()
   #cancelTimer: (() => void) | undefined
 
   constructor(
@@ -53,14 +54,14 @@ export class Session {
     void this.#renew()
   }
 
-  get ended(): AbortSignal {
-    return this.#ended.signal
+  get ended(): Signal {
+    return this.#ended
   }
 
   /** Aborted once new work may start: a view has been applied, and no keepalive is overdue. */
-  get ready(): AbortSignal {
-    const isOverdue = this.#viewed.signal.aborted && now() - this.#renewedAt > 1.25 * this.#interval
-    return (isOverdue ? this.#renewed : this.#viewed).signal
+  get ready(): Signal {
+    const isOverdue = this.#viewed.aborted && now() - this.#renewedAt > 1.25 * this.#interval
+    return isOverdue ? this.#renewed : this.#viewed
   }
 
   /** Reports the election that a take has won, unless views have passed its revision. */
@@ -70,8 +71,8 @@ export class Session {
   }
 
   /** Resolves when the elections up to a revision have been reported, or the session has ended. */
-  async catchUp(revision: number, nodes: Nodes, giveUp: AbortSignal): Promise<void> {
-    await idle(Infinity, this.#viewed.signal, this.ended, giveUp)
+  async catchUp(revision: number, nodes: Nodes, giveUp: Signal): Promise<void> {
+    await idle(Infinity, this.#viewed, this.ended, giveUp)
     while (this.valid() && this.grants.known < revision) {
       if (giveUp.aborted) throw new Unavailable('the call was cancelled')
       try {
@@ -127,7 +128,7 @@ export class Session {
       this.#renewedAt = sent
       this.#denial = undefined
       this.#renewed.abort('renewed')
-      this.#renewed = new AbortController()
+      this.#renewed = new Latch()
       return !view?.more || await this.keepalive(via)
     } catch (error) {
       if (isRefused(error, 'denied') && this.denied && this.#acknowledged) {
@@ -171,13 +172,13 @@ export class Session {
   // Continues with the node that answers first. While a registrar is elected all nodes are slow, and a short lease has no time
   // to replace a working connection.
   async #tryNextNode(slow: Connection, first: Promise<boolean>): Promise<void> {
-    const { nodes } = this, next = nodes.current === slow ? nodes.spare() : nodes.current, decided = new AbortController()
+    const { nodes } = this, next = nodes.current === slow ? nodes.spare() : nodes.current, decided = new Latch()
     void first.then(acknowledged => { if (acknowledged) decided.abort(slow) })
     void this.keepalive(next).then(acknowledged => { decided.abort(acknowledged && next) })
-    await idle(Math.max(this.#interval, connectWithin), decided.signal, this.ended)
-    if (decided.signal.reason === slow) return // the spare stays open, or each slow keepalive would cost a handshake
+    await idle(Math.max(this.#interval, connectWithin), decided, this.ended)
+    if (decided.reason === slow) return // the spare stays open, or each slow keepalive would cost a handshake
     nodes.leave(slow)
-    if (decided.signal.reason !== next) nodes.leave(next)
+    if (decided.reason !== next) nodes.leave(next)
   }
 
   #extend(expiry: number): void {

@@ -139,7 +139,8 @@ function parseEndpoints(endpoints: readonly string[]): URL[] {
     throw new TypeError(`the endpoints must be an array of 1 to ${maxEndpoints} URLs`)
   }
   return endpoints.map((endpoint: string) => {
-    if (URL.canParse(endpoint) && new URL(endpoint).protocol === 'https:') return new URL(endpoint)
+    const url = URL.canParse(endpoint) && new URL(endpoint)
+    if (url && url.protocol === 'https:') return url
     throw new TypeError(masked(`invalid endpoint "${endpoint}"; write it like https://10.0.0.1:7411`))
   })
 }

@@ -1,3 +1,4 @@
+import type { Signal } from './latch.js'
 import { after, onAbort } from './time.js'
 
 /** The error of a call whose node has sent nothing in time. */
@@ -8,7 +9,7 @@ export class Silence {
   #cancels: (() => void)[] = []
 
   constructor(
-    private readonly limits: { usual: number, longest: number, giveUp: AbortSignal | undefined, keepsAlive: boolean },
+    private readonly limits: { usual: number, longest: number, giveUp: Signal | undefined, keepsAlive: boolean },
     private readonly expired: () => void,
   ) {
     this.restart()

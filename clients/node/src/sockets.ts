@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { DatedAgent } from './certificate.js'
 import { Contact } from './overtime.js'
 import { Throttle } from './throttle.js'
-import { now } from './time.js'
+import { now, roughlyNow } from './time.js'
 
 /** The HTTPS connections that several calls share. Idle ones do not keep the process alive. */
 export class Sockets {
@@ -16,7 +16,7 @@ export class Sockets {
 
   agent(url: URL, create: () => DatedAgent): Agent {
     if (this.#agents.get(url.origin)?.outdated) this.clear()
-    const agent = this.#agents.get(url.origin) ?? create().on('free', (socket: Socket) => this.#idleSince.set(socket, now()))
+    const agent = this.#agents.get(url.origin) ?? create().on('free', (socket: Socket) => this.#idleSince.set(socket, roughlyNow()))
     this.#agents.set(url.origin, agent)
     return agent
   }

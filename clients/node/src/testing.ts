@@ -2,19 +2,20 @@
 import { closeChildren } from './child.js'
 import { endCleanUps } from './clean-up.js'
 import { LeadershipError } from './errors.js'
+import { Latch, type Signal } from './latch.js'
 import { working } from './lease.js'
 import { closePools } from './pool.js'
 import { now, onAbort, settled, sleep } from './time.js'
 
 const stopWithin = 5000
 
-const calls = new Map<AbortController, Promise<unknown>>()
+const calls = new Map<Latch, Promise<unknown>>()
 
 /** Makes a call with a signal that is aborted by the caller's own, and by {@link close}. */
-export async function closable<T>(signal: AbortSignal | undefined, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const stop = new AbortController(), forget = onAbort(signal, () => { stop.abort(signal?.reason) })
+export async function closable<T>(signal: Signal | undefined, call: (signal: Signal) => Promise<T>): Promise<T> {
+  const stop = new Latch(), forget = onAbort(signal, () => { stop.abort(signal?.reason) })
   try {
-    const pending = call(stop.signal)
+    const pending = call(stop)
     calls.set(stop, pending)
     return await pending
   } finally {

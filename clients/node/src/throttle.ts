@@ -1,3 +1,4 @@
+import { Latch, type Signal } from './latch.js'
 import { idle, now } from './time.js'
 
 const maxRequests = 16
@@ -9,17 +10,17 @@ const patience = 5000, checkEvery = 100
  */
 export class Throttle {
   #active = 0
-  readonly #waiting = new Set<AbortController>()
+  readonly #waiting = new Set<Latch>()
 
   /** Waits in line, and resolves to whether the request may be sent. If so, the caller must call {@link leave}. */
-  async enter(cancel: (AbortSignal | undefined)[]): Promise<boolean> {
+  async enter(cancel: (Signal | undefined)[]): Promise<boolean> {
     if (this.#active < maxRequests) {
       this.#active++
       return true
     }
-    const turn = new AbortController()
+    const turn = new Latch()
     this.#waiting.add(turn)
-    await idle(patience, turn.signal, ...cancel)
+    await idle(patience, turn, ...cancel)
     return !this.#waiting.delete(turn)
   }
 
@@ -30,7 +31,7 @@ export class Throttle {
   }
 
   /** Delays a long poll while requests wait in line. It must not take a place, and its call may end before it is needed. */
-  async giveWay(cancel: (AbortSignal | undefined)[]): Promise<void> {
+  async giveWay(cancel: (Signal | undefined)[]): Promise<void> {
     const end = now() + patience
     while (this.#waiting.size > 0 && now() < end && !cancel.some(signal => signal?.aborted)) await idle(checkEvery, ...cancel)
   }

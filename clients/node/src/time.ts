@@ -1,4 +1,5 @@
 import { uptime } from 'node:os'
+import { Latch, type Signal } from './latch.js'
 
 const longestTimer = 2 ** 31 - 1 // a longer timer would fire at once
 
@@ -14,6 +15,14 @@ export function now(): number {
   const booted = uptime() * 1000, running = performance.now()
   offset = Math.max(offset, booted - running)
   return running + offset
+}
+
+/**
+ * Like {@link now}, but it lacks a suspension that no call of that has seen yet, and so needs no system call.
+ * It must never decide whether a lease is valid, or when a caller's timeout ends.
+ */
+export function roughlyNow(): number {
+  return offset === -Infinity ? now() : performance.now() + offset
 }
 
 /** Calls `expired` after a time of any length, and returns a function that cancels the timer. */
@@ -37,9 +46,10 @@ export function afterIdle(ms: number, expired: () => void): () => void {
 const listeners = new WeakMap<AbortSignal, Set<() => void>>()
 
 /** Calls `listener` when a signal is aborted, or at once if it already is. Returns a function that removes the listener. */
-export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
+export function onAbort(signal: Signal | undefined, listener: () => void): () => void {
   if (signal?.aborted) listener()
   if (!signal || signal.aborted) return () => undefined
+  if (signal instanceof Latch) return signal.listen(listener)
   const all = listeners.get(signal) ?? new Set()
   if (!listeners.has(signal)) {
     listeners.set(signal, all)
@@ -50,16 +60,16 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
 }
 
 /** Resolves when the time has passed or any signal is aborted, and leaves no timer or listener behind. */
-export function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+export function sleep(ms: number, ...signals: (Signal | undefined)[]): Promise<void> {
   return wait(ms, signals, true)
 }
 
 /** Like {@link sleep}, but it does not keep the process alive. */
-export function idle(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+export function idle(ms: number, ...signals: (Signal | undefined)[]): Promise<void> {
   return wait(ms, signals, false)
 }
 
-async function wait(ms: number, signals: (AbortSignal | undefined)[], keepsAlive: boolean): Promise<void> {
+async function wait(ms: number, signals: (Signal | undefined)[], keepsAlive: boolean): Promise<void> {
   if (signals.some(signal => signal?.aborted)) return
   let cancels: (() => void)[] = []
   await new Promise<void>(resolve => {
@@ -69,28 +79,28 @@ async function wait(ms: number, signals: (AbortSignal | undefined)[], keepsAlive
 }
 
 /** Returns a signal that is aborted when a promise settles. The promise's rejection counts as handled. */
-export function settled(promise: Promise<unknown>): AbortSignal {
-  const controller = new AbortController()
-  const abort = (): void => { controller.abort('settled') }
+export function settled(promise: Promise<unknown>): Signal {
+  const latch = new Latch()
+  const abort = (): void => { latch.abort('settled') }
   promise.then(abort, abort)
-  return controller.signal
+  return latch
 }
 
 /** Calls `use` with a signal that is aborted after a time. */
-export async function within<T>(ms: number, use: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const controller = new AbortController()
-  const cancel = after(ms, () => { controller.abort() })
+export async function within<T>(ms: number, use: (signal: Signal) => Promise<T>): Promise<T> {
+  const latch = new Latch()
+  const cancel = after(ms, () => { latch.abort() })
   try {
-    return await use(controller.signal)
+    return await use(latch)
   } finally {
     cancel()
   }
 }
 
 /** Calls `use` with a signal that is aborted together with the first of several. */
-export function untilAny<T>(signals: AbortSignal[], use: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const controller = new AbortController(), cancels = signals.map(signal => onAbort(signal, () => { controller.abort(signal.reason) }))
-  return use(controller.signal).finally(() => { for (const cancel of cancels) cancel() })
+export function untilAny<T>(signals: Signal[], use: (signal: Signal) => Promise<T>): Promise<T> {
+  const latch = new Latch(), cancels = signals.map(signal => onAbort(signal, () => { latch.abort(signal.reason) }))
+  return use(latch).finally(() => { for (const cancel of cancels) cancel() })
 }
 
 export function jitter(ms: number): number {

@@ -2,6 +2,7 @@ import type { Result } from './api.js'
 import { Contender, type Begun, type Wish } from './contender.js'
 import { GaveUp, messageOf, NotRecorded, Unavailable } from './errors.js'
 import type { Key } from './key.js'
+import { Latch, type Signal } from './latch.js'
 import type { LockOptions } from './options.js'
 import { failureOf } from './outcome.js'
 import { lateBy, overtime, sendsWithin, silence } from './overtime.js'
@@ -19,9 +20,9 @@ export class Turn implements Wish {
   readonly stand: Stand
   readonly waits: boolean
   deadline = Infinity
-  readonly #over = new AbortController()
-  readonly #late = new AbortController()
-  readonly #left = new AbortController()
+  readonly #over = new Latch()
+  readonly #late = new Latch()
+  readonly #left = new Latch()
   readonly #timeout: number
 
   constructor(private readonly settings: Settings, scope: OneScope, readonly options: LockOptions) {
@@ -34,16 +35,16 @@ export class Turn implements Wish {
     this.#timeout = timeout || tryWithin
   }
 
-  get over(): AbortSignal {
-    return this.#over.signal
+  get over(): Signal {
+    return this.#over
   }
 
-  get late(): AbortSignal {
-    return this.#late.signal
+  get late(): Signal {
+    return this.#late
   }
 
-  get left(): AbortSignal {
-    return this.#left.signal
+  get left(): Signal {
+    return this.#left
   }
 
   endWait(error: unknown): void {
@@ -68,7 +69,7 @@ export class Turn implements Wish {
     })
   }
 
-  async #acquire(contender: Contender, signal: AbortSignal, deadline: number): Promise<Begun> {
+  async #acquire(contender: Contender, signal: Signal, deadline: number): Promise<Begun> {
     const timedOut = (): GaveUp =>
       new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, contender.why].filter(Boolean).join(': '))
     const least = Math.max(deadline + lateBy, now() + silence), limit = deadline + (this.options.timeout === 0 ? 0 : overtime)
@@ -101,7 +102,7 @@ export class Turn implements Wish {
     })
   }
 
-  async #awaitRelease(contender: Contender, done: AbortSignal, signal: AbortSignal, deadline: number): Promise<void> {
+  async #awaitRelease(contender: Contender, done: Signal, signal: Signal, deadline: number): Promise<void> {
     const end = now() + Math.min(Math.max(this.settings.ttl, 1000), overtime)
     await contender.outwait(Math.min(end, Math.max(now() + contender.patience, deadline + lateBy)), now() + overtime, done, signal)
     if (signal.aborted) await sleep(lateBy, done)

@@ -2,6 +2,7 @@ import type { Token } from './api.js'
 import { doubled } from './backoff.js'
 import type { Connection } from './connection.js'
 import { Refused } from './errors.js'
+import { Latch, type Signal } from './latch.js'
 import { leaderOf, type Leader } from './leaders.js'
 import { accepted, Nodes } from './nodes.js'
 import type { Settings } from './settings.js'
@@ -41,7 +42,7 @@ interface Subscription {
 }
 
 /** Yields a snapshot and then every change, in order, across node failures. */
-export async function* events(settings: Settings, pattern: string, signal?: AbortSignal): AsyncGenerator<LeadershipEvent, void> {
+export async function* events(settings: Settings, pattern: string, signal?: Signal): AsyncGenerator<LeadershipEvent, void> {
   const nodes = new Nodes(settings), path = `/control/events/leadership${pattern && `?scope=${encodeURIComponent(pattern)}`}`
   const backoff = nodes.newBackoff()
   let cursor = '', inSnapshot = false, unfinished = 0
@@ -94,14 +95,14 @@ async function* withWholeSnapshots(stream: AsyncIterable<Message>): AsyncGenerat
 
 // Reads the Server-Sent Events of one node. It fails after three missed heartbeats, which are not counted while the caller is busy.
 async function* messages(
-  connection: Connection, { path, cursor, within, opened }: Subscription, signal?: AbortSignal,
+  connection: Connection, { path, cursor, within, opened }: Subscription, signal?: Signal,
 ): AsyncGenerator<Message, void> {
-  const controller = new AbortController()
-  const abort = (): void => { controller.abort() }
+  const latch = new Latch()
+  const abort = (): void => { latch.abort() }
   const forget = onAbort(signal, abort)
   let cancel = after(within, abort)
   try {
-    const answer = await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, controller.signal)
+    const answer = await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, latch)
     const response = await accepted(answer, connection.settings)
     const silence = 3 * (Number(response.headers['leadership-heartbeat-ms']) || oldHeartbeat)
     let rest = ''
@@ -118,7 +119,7 @@ async function* messages(
       cancel = after(silence, abort)
     }
   } catch (error) {
-    throw controller.signal.aborted ? new TimedOut('the node has sent nothing in time') : error
+    throw latch.aborted ? new TimedOut('the node has sent nothing in time') : error
   } finally {
     cancel()
     forget()

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { PassThrough, Readable } from 'node:stream'
 import { it } from 'node:test'
 import { deferred, until } from './support.mjs'
 
 const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
-const [{ periodAt }, { Grants }, { Leadership }, { Nodes }, { Session }] =
-  await Promise.all(['period.js', 'grants.js', 'leadership.js', 'nodes.js', 'session.js'].map(internal))
+const [{ periodAt }, { Grants }, { Leadership }, { Nodes }, { Session }, { leaseOf }, { readJson }] =
+  await Promise.all(['period.js', 'grants.js', 'leadership.js', 'nodes.js', 'session.js', 'lease.js', 'answer.js'].map(internal))
 
 // Days on which the clocks change: at night, at midnight, by half an hour, and by a whole day.
 const changes = {
@@ -19,12 +20,12 @@ export default function () {
   it('stays with a slow node that answers before the next one', async t => {
     const settings = { ttl: 500, urls: [new URL('https://a.invalid'), new URL('https://b.invalid')], log() {} }
     const nodes = new Nodes(settings), slow = nodes.current, next = nodes.spare(), late = deferred(), asked = []
-    const acknowledgement = { status: 200, body: { setEncoding: () => ['{"lease": "3600s"}'] } }, silence = new Promise(() => {})
+    const acknowledgement = () => ({ status: 200, body: Readable.from(['{"lease": "3600s"}']) }), silence = new Promise(() => {})
     slow.send = next.send = async function ({ path }) {
       if (!path.endsWith('/keepalive')) return silence
       asked.push(this === slow ? 'slow' : 'next')
-      if (this === slow) return asked.length === 2 ? late.promise : acknowledgement
-      late.resolve(acknowledgement)
+      if (this === slow) return asked.length === 2 ? late.promise : acknowledgement()
+      late.resolve(acknowledgement())
       return silence
     }
     const session = new Session(settings, nodes, { session: 1, revision: 1 }, () => {})
@@ -34,6 +35,29 @@ export default function () {
     assert.deepEqual([slow.left.aborted, next.left.aborted], [false, false]) // the spare serves the next slow keepalive
     session.end('the test is over')
     assert.deepEqual([slow.left.aborted, next.left.aborted], [false, true])
+  })
+
+  it('gives the work one real AbortSignal, whether it asks before or after the end', () => {
+    for (const asksEarly of [true, false]) {
+      const leadership = new Leadership({ scope: 'a' }, () => true, () => {}), { lease } = leaseOf(leadership), heard = []
+      if (asksEarly) lease.signal.addEventListener('abort', ({ target }) => heard.push(target))
+      for (const why of ['first', 'second']) leadership.stop(why)
+      const { signal } = lease
+      assert.ok(signal instanceof AbortSignal && signal.aborted && signal === lease.signal)
+      assert.deepEqual(heard.map(target => target === signal), asksEarly ? [true] : [])
+      assert.match(String(signal.reason), /^LeaseEnded: .* first$/)
+      assert.throws(lease.check, error => error === signal.reason)
+    }
+  })
+
+  it('refuses an answer that is cut short or too large', async () => {
+    const [early, cut, large] = [new PassThrough().destroy(), new PassThrough(), new PassThrough()]
+    await assert.rejects(readJson({ body: early }), { code: 'ERR_STREAM_PREMATURE_CLOSE' })
+    cut.write('{}')
+    await assert.rejects(readJson({ body: cut }, () => cut.destroy()), { code: 'ERR_STREAM_PREMATURE_CLOSE' })
+    large.write(' '.repeat((4 << 20) + 1))
+    await assert.rejects(readJson({ body: large }), /larger than 4 MiB/)
+    assert.ok(large.destroyed)
   })
 
   it('derives the keys and schedules that the Go SDK derives', () => {

@@ -1,0 +1,98 @@
+// Changed files and variables apply to the very next call, whatever the package remembers of earlier ones.
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { before, it } from 'node:test'
+import { leader, once } from '@omnirelay/leadership'
+import { cluster } from './cluster.mjs'
+import { script, temporary, ttl } from './support.mjs'
+
+const { Settings } = await import(new URL('settings.js', import.meta.resolve('@omnirelay/leadership')))
+
+const issued = name => join(dirname(cluster.ca), name)
+let calls = 0
+
+// Changes a file as within one tick of its clock: the inode, the size and the time of modification stay the same.
+function rewrite(path, content) {
+  writeFileSync(path, content.padEnd(4096, '\n'))
+  utimesSync(path, 1, 1)
+}
+
+function fileFor(name) {
+  const member = { cert: issued(`${name}.pem`), key: issued(`${name}-key.pem`) }
+  return JSON.stringify({ nodes: cluster.nodes, ca: cluster.ca, clients: { member } })
+}
+
+// Runs a job, and resolves to its member as the cluster sees it.
+async function runner(options) {
+  return (await once(`settings/${calls++}`, 'key', lease => leader(lease.scope, options), { ttl, ...options })).result.member
+}
+
+export default function () {
+  before(() => {
+    for (const name of ['ann', 'bob']) execFileSync('omnirelay', ['cert', 'issue', 'member', name, '--out', name], { cwd: issued('') })
+  })
+
+  it('follows a rewritten cluster file', async () => {
+    const options = { cluster: join(temporary(), 'cluster.json') }
+    for (const name of ['ann', 'bob', 'ann']) {
+      rewrite(options.cluster, fileFor(name))
+      assert.equal(await runner(options), name)
+    }
+    rewrite(options.cluster, '{')
+    for (let call = 0; call < 2; call++) await assert.rejects(runner(options), /must be JSON/)
+    rmSync(options.cluster)
+    await assert.rejects(runner(options), /ENOENT/)
+  })
+
+  it('follows a link that is swapped as in Kubernetes', async () => {
+    const dir = temporary()
+    symlinkSync('..data/cluster.json', join(dir, 'cluster.json'))
+    for (const name of ['ann', 'bob']) {
+      mkdirSync(join(dir, name))
+      rewrite(join(dir, name, 'cluster.json'), fileFor(name))
+      symlinkSync(name, join(dir, '..new'))
+      renameSync(join(dir, '..new'), join(dir, '..data'))
+      assert.equal(await runner({ cluster: dir }), name)
+    }
+  })
+
+  it('resolves the paths of equal cluster files beside each of them', () => {
+    const content = JSON.stringify({ nodes: cluster.nodes, ca: cluster.ca, clients: { member: { tokenFile: 'token' } } })
+    for (const dir of [temporary(), temporary()]) {
+      rewrite(join(dir, 'cluster.json'), content)
+      rewrite(join(dir, 'token'), 'token')
+      assert.equal(new Settings({ cluster: dir }).tokenFile, join(dir, 'token'))
+    }
+  })
+
+  it('follows a rewritten certificate', () => {
+    const dir = temporary(), options = { cert: join(dir, 'cert'), key: join(dir, 'key') }, all = []
+    for (const name of ['ann', 'bob']) {
+      rewrite(options.cert, readFileSync(issued(`${name}.pem`), 'utf8'))
+      rewrite(options.key, readFileSync(issued(`${name}-key.pem`), 'utf8'))
+      all.push(new Settings(options))
+      for (const settings of all) assert.equal(settings.credentials().member, name)
+    }
+  })
+
+  it('follows a rewritten token file', async () => {
+    const options = { tokenFile: join(temporary(), 'token') }
+    rewrite(options.tokenFile, 'one')
+    const earlier = new Settings(options)
+    rewrite(options.tokenFile, 'two')
+    for (const settings of [earlier, new Settings(options)]) assert.equal(await settings.bearer(), 'two')
+  })
+
+  it('follows changed variables', async () => {
+    const dir = temporary()
+    for (const name of ['ann', 'bob']) rewrite(join(dir, name), fileFor(name))
+    const child = script(`for (const name of ['ann', 'bob']) {
+      Object.assign(process.env, { OMNIRELAY_CLUSTER: ${JSON.stringify(dir)} + '/' + name, OMNIRELAY_PROCESS: 'of-' + name })
+      const { result } = await leadership.once('variables/' + name, 'key', lease => leadership.leader(lease.scope), { ttl: ${ttl} })
+      console.log('led by', result.member, result.process)
+    }`)
+    for (const name of ['ann', 'bob']) assert.equal(await child.line('led by'), `${name} of-${name}`)
+  })
+}
