@@ -296,6 +296,9 @@ func (a *asker) rebalance(ctx context.Context) error {
 // plan shows what would move.
 func (a *asker) plan(ctx context.Context, t *terminal.Table) error {
 	answer, err := a.Rebalance(ctx, &controlpb.RebalanceRequest{DryRun: true, Limit: proto.Uint32(maxRate)})
+	if err == nil && len(answer.GetMoves()) == 0 {
+		defer a.noteUnsettled(ctx)
+	}
 	if len(answer.GetMoves()) == 0 || a.forPrograms() {
 		return a.resultOr(err, answer, "balanced: nothing would move")
 	}
@@ -303,6 +306,23 @@ func (a *asker) plan(ctx context.Context, t *terminal.Table) error {
 		defer a.note("and %d more", more)
 	}
 	return a.showMoves(t, answer, "would move")
+}
+
+// noteUnsettled qualifies an empty plan, which leaves out the workers that must first finish their loads.
+func (a *asker) noteUnsettled(ctx context.Context) {
+	if a.forPrograms() {
+		return
+	}
+	answer, _ := a.current(ctx, "shard/*") // without an answer, the result stands as it is
+	moving := 0
+	for _, s := range answer.GetScopes() {
+		if s.GetOpening() || s.GetHandOver() != nil {
+			moving++
+		}
+	}
+	if moving > 0 {
+		a.note("shares may still be uneven, because workers are opening or handing over %s; run this command again when they have finished", plural(moving, "shard"))
+	}
 }
 
 func (a *asker) showMoves(t *terminal.Table, answer *controlpb.RebalanceResponse, asked string) error {
@@ -325,6 +345,7 @@ func (a *asker) showMoves(t *terminal.Table, answer *controlpb.RebalanceResponse
 // up and nobody else can lead it, or the request was withdrawn, or it was retired.
 func (a *asker) settle(ctx context.Context, asked map[string]uint64, last *controlpb.RebalanceResponse) error {
 	if len(asked) == 0 {
+		defer a.noteUnsettled(ctx)
 		return a.result(last, "balanced: nothing had to move")
 	}
 	return a.await(ctx, func(ctx context.Context) error {
