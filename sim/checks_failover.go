@@ -10,7 +10,8 @@ import (
 )
 
 // failoverMeter times the failovers of a scenario. A failover lasts from the fault that stopped a scope's leader or
-// its renewals, until a running member gains the scope under a higher fence. Handovers are not counted.
+// its renewals, until a running member gains the scope under a higher fence. A handover counts only if a fault costs
+// the leader or its elected successor the lease.
 type failoverMeter struct {
 	w        *World
 	terms    map[string]*leaderTerm // the latest, by scope
@@ -19,12 +20,12 @@ type failoverMeter struct {
 
 // leaderTerm is one member's leadership of one scope.
 type leaderTerm struct {
-	member      *member
-	session     core.SessionID
-	fence, term uint64
-	gainedAt    int64
-	failedAt    int64 // never: it has not failed
-	releasedAt  int64 // when it ended without a failure; never: it has not
+	member     *member
+	session    core.SessionID
+	fence      uint64
+	gainedAt   int64
+	failedAt   int64 // never: it has not failed
+	releasedAt int64 // when it ended without a failure; never: it has not
 }
 
 // trouble is a period in which a member was paused, stalled or cut off from all replicas.
@@ -84,16 +85,55 @@ func (f *failoverMeter) gained(m *member, token core.Token) {
 			return
 		case t.lasts():
 			t.failedAt = f.replacedFor(t)
-		case t.failedAt == never && token.Term == t.term+1 && f.w.stats.vacatedBy[token.Scope] == core.ReasonExpired:
-			t.failedAt = min(f.faultOf(t), t.releasedAt) // the fault has kept its resignation from the registry
+		case t.failedAt == never:
+			t.failedAt = f.brokenHandover(token.Scope, t)
 		}
 		if t.failedAt != never && f.declaredSince(token.Scope, t.failedAt) {
 			f.w.stats.Failovers = append(f.w.stats.Failovers, time.Duration(f.w.Now-t.failedAt))
 		}
 	}
-	f.terms[token.Scope] = &leaderTerm{
-		member: m, session: token.Session, fence: token.Fence, term: token.Term, gainedAt: f.w.Now, failedAt: never, releasedAt: never,
+	f.terms[token.Scope] = &leaderTerm{member: m, session: token.Session, fence: token.Fence, gainedAt: f.w.Now, failedAt: never, releasedAt: never}
+}
+
+// sessionFailures are the reasons for which the registry ends the leadership of a member that has not asked for that.
+var sessionFailures = []string{core.ReasonExpired, core.ReasonSuspected, core.ReasonExited, core.ReasonReplaced, core.ReasonMoved, core.ReasonLapsed}
+
+// brokenHandover returns when a fault stopped the handover of a released term; never: the registry has recorded no such failure.
+func (f *failoverMeter) brokenHandover(scope string, t *leaderTerm) int64 {
+	at := never
+	for _, r := range slices.Backward(f.w.checks.chronicle.Records()) {
+		switch kind := core.EventKind(r.Kind); {
+		case r.Scope != scope:
+		case kind == core.EventElected && r.Fence <= t.fence:
+			return at
+		case !kind.EndsLeadership():
+		case r.Fence == t.fence && r.Reason == core.ReasonExpired, r.Fence > t.fence && slices.Contains(sessionFailures, r.Reason):
+			at = min(at, f.faultAfter(t, core.SessionID(r.Session), r.Fence))
+		}
 	}
+	return at
+}
+
+// stuckHandover is like brokenHandover while the registry still names a leader whose lease is over, as it does without a majority.
+func (f *failoverMeter) stuckHandover(scope string, t *leaderTerm) int64 {
+	c := f.w.checks
+	named, led := c.reference.leaders[scope]
+	if !led || named.Fence < t.fence || f.w.Now-c.renewedAt[named.Session] <= int64(f.w.scenario.Epsilon.Stretch(c.reference.ttls[named.Session])) {
+		return never
+	}
+	return f.faultAfter(t, named.Session, named.Fence)
+}
+
+// faultAfter returns the fault of a leader that the registry named after a term's release. That is either the former leader, whose
+// resignation did not arrive, or a successor that never gained the scope.
+func (f *failoverMeter) faultAfter(t *leaderTerm, session core.SessionID, fence uint64) int64 {
+	if fence == t.fence {
+		return min(f.faultOf(t), t.releasedAt)
+	}
+	if m := f.w.checks.owners[session]; m != nil {
+		return f.faultOf(&leaderTerm{member: m, session: session, gainedAt: t.releasedAt})
+	}
+	return never
 }
 
 func (t *leaderTerm) lasts() bool { return t.failedAt == never && t.releasedAt == never }
@@ -137,6 +177,8 @@ func (f *failoverMeter) finish() {
 	for scope, t := range f.terms {
 		if t.lasts() && t.member.believed.lapsed(t.member) { // a paused leader does not notice that
 			t.failedAt = f.faultOf(t)
+		} else if t.failedAt == never && !t.lasts() {
+			t.failedAt = min(f.brokenHandover(scope, t), f.stuckHandover(scope, t))
 		}
 		if t.failedAt > latest || !f.declaredSince(scope, t.failedAt) {
 			continue

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -88,6 +89,44 @@ func TestAResignationThatAFaultSwallowsIsAFailover(t *testing.T) {
 	})
 	if s := w.play().Stats; s.Resignations != 1 || len(s.Failovers) != 1 || s.Failovers[0] < 1500*ms {
 		t.Errorf("%d resignations, failovers %v; want one of about a TTL", s.Resignations, s.Failovers)
+	}
+}
+
+func TestAHandoverToAFailedSuccessorIsAFailover(t *testing.T) {
+	for _, fault := range []string{"pause", "cut"} {
+		r := Run(scripted(t, "scopes: 1\nttl: 10s\nscript: [5s "+fault+" m3, 5.1s transfer global-control to m3]"))
+		if got := r.Stats.Failovers; len(got) != 1 || got[0] < 7*sec || got[0] > 11*sec || r.Stats.Unended > 0 {
+			t.Errorf("%s: failovers %v, %d unended; want one of about a TTL\n%s", fault, got, r.Stats.Unended, strings.Join(r.Incident, "\n"))
+		}
+	}
+}
+
+// The nodes die at each stage of a handover: before the release, before its commit, and before the successor learns of it.
+func TestAHandoverThatAFaultStopsNeverEnds(t *testing.T) {
+	scripts := []string{`"5s cut m2, m3, m4", 5.1s drain m1`}
+	for at := 5 * sec; at < 5*sec+30*ms; at += 2 * ms {
+		scripts = append(scripts, fmt.Sprintf(`5s transfer global-control to m3, "%v kill node-1, node-2, node-3"`, at))
+	}
+	for _, script := range scripts {
+		r := Run(scripted(t, "scopes: 1\nworkload: {finishMax: 0s}\nscript: ["+script+"]"))
+		if r.Stats.Unended != 1 {
+			t.Errorf("%d failovers did not end, want 1\n%s", r.Stats.Unended, strings.Join(r.Incident, "\n"))
+		}
+	}
+}
+
+// Each script has one moment of faults, so each gap must count from that moment.
+func TestAScriptsFailoversCountFromItsStep(t *testing.T) {
+	for _, step := range []string{"cut registrar, leader of global-control", "cut store", "kill node-1, node-2", "pause node-1, node-2, node-3"} {
+		for seed := range uint64(3) {
+			o := scripted(t, "scopes: 1\nduration: 20s\nquiet: 8s\nscript:\n- 5s "+step+"\n- 10s heal")
+			o.Seed = seed
+			w := newWorld(o)
+			r, term := w.play(), w.driver.(*scriptRun).failovers.terms["global-control"]
+			if want := []time.Duration{time.Duration(term.gainedAt) - 5*sec}; !slices.Equal(r.Stats.Failovers, want) {
+				t.Errorf("seed %d: failovers %v, want %v\n%s", seed, r.Stats.Failovers, want, strings.Join(r.Incident, "\n"))
+			}
+		}
 	}
 }
 
