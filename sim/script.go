@@ -119,6 +119,8 @@ func (s *Scenario) validateScript(v *validator) {
 	for i, line := range s.Script {
 		st, err := parseStep(line)
 		switch {
+		case err != nil && names.checkTarget(&step{action: "cut"}, line) == nil:
+			err = fmt.Errorf(`%q is a target without a step; between [ and ], a comma ends the step, so put quotes around a step with several targets`, line)
 		case err != nil:
 		case st.at < previous:
 			err = fmt.Errorf("%v is before the previous step, at %v; list the steps in order", st.at, previous)

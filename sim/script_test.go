@@ -75,6 +75,8 @@ func TestAStepWithoutATargetDoesNotPass(t *testing.T) {
 func TestAWrongStepNamesItsLine(t *testing.T) {
 	for line, want := range map[string]string{
 		"heal":                        "invalid step",
+		"node-2":                      `"node-2" is a target without a step; between [ and ]`,
+		"leader of custom/1":          `"leader of custom/1" is a target without a step`,
 		"15 cut node-2":               `invalid time "15"`,
 		"-1s heal":                    "invalid time",
 		"4s heal":                     "4s is before the previous step",

@@ -73,7 +73,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		printStats(out.text, &r.Stats)
 	}
 	if replay.Explanation != "" {
-		fmt.Fprintln(out.text, replay.Explanation)
+		fmt.Fprintln(out.text, explanationOf(&replay))
 	}
 	shared := judgeStats(&r.Stats, bounds, nil)
 	if len(r.Violations) > 0 { // the violation ended the run early, so a lack of evidence says nothing more
@@ -81,6 +81,9 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	printJudged(out.text, propertiesOf(&o), bounds)
 	printReasons(out.text, shared)
+	if len(bounds) > 0 && gravest(shared...).code == exitUnknown {
+		fmt.Fprintln(out.text, "To get more samples, use simrun swarm with --seeds.")
+	}
 	verdict := gravest(findingOf(&r, o.StopAt), gravest(shared...))
 	if f.out != "" {
 		if err := saveRun(f.out, f.saved(&o), &r, &replay, &verdict); err != nil {
@@ -92,6 +95,14 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	fmt.Fprintln(out.text, lastLine(&r, &verdict))
 	return ended(verdict.code, "")
+}
+
+// explanationOf leaves the events out if a step of a script found no target, because the mistake is in the script.
+func explanationOf(replay *sim.Replay) string {
+	if v := replay.Violation; v != nil && v.Property == propertyScript {
+		return v.Text
+	}
+	return replay.Explanation
 }
 
 // lastLine is read by scripts: its format is fixed.

@@ -84,7 +84,7 @@ func swarm(out output, s *sim.Swarm, bounds []bound, world *worldFlags) error {
 		verdict = gravest(verdict, findingOf(&total.Failed[i], o.StopAt))
 	}
 	if len(total.Failed) > 0 {
-		fmt.Fprintln(w, o.Replay(&total.Failed[0], nil).Explanation)
+		fmt.Fprintln(w, explanationOf(new(o.Replay(&total.Failed[0], nil))))
 		fmt.Fprintln(w, "again:", world.again(total.Failed[0].Seed))
 	}
 	var missing []string

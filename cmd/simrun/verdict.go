@@ -29,6 +29,9 @@ const (
 	propertyEnds     = "FailoverEnds"
 )
 
+// propertyScript is what the simulator reports if a step of a script found no target.
+const propertyScript = "Script"
+
 func (f *finding) fail(code int, format string, args ...any) {
 	f.code, f.reason = code, fmt.Sprintf(format, args...)
 	f.property = map[int]string{exitSLA: propertySLA, exitUnknown: propertyEvidence, exitLiveness: propertyEnds}[code]
