@@ -29,11 +29,12 @@ func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 		"no-store":    "NoRegistrar StoreSilent:instance:a StoreSilent:instance:b NodeNotReady",
 		"one-voter":   "VoterLost:peer:a NodeDown:instance:a NodeNotReady",
 		"old-nodes":   "ScopesUnled",
+		"restarted":   "ScopesUnled:named:true", // the alert that names the outage is sent again later
 		"unrelated":   "MoreNotServed StoreSilent:instance:a CAExpiresImminently SplitBrain",
 	}
 	want := map[string]int{
 		"one-set pager": 1, "three pager": 3, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1, "old-nodes pager": 1,
-		"unrelated pager": 4,
+		"unrelated pager": 4, "restarted tickets": 1,
 	}
 	var alerts []map[string]any
 	shipped := shippedAlerts(t)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,10 +88,11 @@ func (c *writtenCase) add(series, values string) {
 }
 
 func (c *writtenCase) expect(alert string, at time.Duration, firing int) {
-	c.Checks = append(c.Checks, map[string]any{
-		"expr":      fmt.Sprintf(`count(ALERTS{alertname=%q, alertstate="firing"}) or vector(0)`, alert),
-		"eval_time": at.String(), "exp_samples": []map[string]any{{"labels": "{}", "value": firing}},
-	})
+	c.expectValue(fmt.Sprintf(`count(ALERTS{alertname=%q, alertstate="firing"}) or vector(0)`, alert), at, firing)
+}
+
+func (c *writtenCase) expectValue(expr string, at time.Duration, value int) {
+	c.Checks = append(c.Checks, map[string]any{"expr": expr, "eval_time": at.String(), "exp_samples": []map[string]any{{"labels": "{}", "value": value}}})
 }
 
 // runWritten runs cases that all have the same interval.
@@ -206,4 +208,34 @@ func TestAnOutageGoesOnWhileTheNextWorkerLoads(t *testing.T) {
 		}
 	}
 	runWritten(t, c)
+}
+
+// A node that starts under a new address, or after a long outage, has no earlier sample to compare with. A restart neither ends such
+// an alert, nor raises it for an old count.
+func TestWhatANodeCountsAroundItsStartAlerts(t *testing.T) {
+	first, restart, old := writtenCase{Name: "first", Interval: "1m"}, writtenCase{Name: "restart", Interval: "1m"}, writtenCase{Name: "old", Interval: "1m"}
+	first.add("process_start_time_seconds", "_x5 290x70")
+	for _, c := range []*writtenCase{&restart, &old} {
+		c.add("process_start_time_seconds", "-9000x4 290x5")
+	}
+	for name, series := range map[string]string{
+		"SplitBrain": "_split_brain_total", "AuditDamaged": "_audit_damage_total", "AuditDiskFull": "_audit_dropped_for_space_total",
+	} {
+		a := shippedAlerts(t)[name]
+		first.add(series, "_x5 1x70")
+		first.expect(a.Alert, 5*time.Minute, 1)
+		first.expect(a.Alert, 4*time.Minute+a.Annotations.EndsAfter, 1)
+		first.expect(a.Alert, 5*time.Minute+a.Annotations.EndsAfter, 0)
+		restart.add(series, "0x3 1 0x5")
+		restart.expect(a.Alert, 7*time.Minute, 1)
+		old.add(series, "1x4 0x5")
+		old.expect(a.Alert, 7*time.Minute, 0)
+	}
+	panels := readBoard(t).Panels
+	tile := panels[slices.IndexFunc(panels, func(p panel) bool { return p.Title == "Split-brain reports" })].Targets[0].Expr
+	tile = strings.NewReplacer("$job", "leadership", "$__range", "10m").Replace(tile)
+	first.add("_ready", "1x70")
+	first.expectValue(tile, 5*time.Minute, 1)
+	first.expectValue(tile, 16*time.Minute, 0)
+	runWritten(t, first, restart, old)
 }

@@ -8,6 +8,9 @@ route:
   # An alert that joins a group waits this long. With the default of 5m, a short outage could end before it is sent.
   group_interval: 30s
   routes:
+    # Another alert pages for this outage. Inhibition is not enough, because a restarted Alertmanager may hear of the total first.
+    - receiver: tickets
+      matchers: ['alertname = LeadershipScopesUnled', 'named = true']
     # An outage of the registry has a group of its own, so it pages even during another outage.
     - receiver: pager
       matchers: ['alertname =~ "Leadership(ClusterDown|NoRegistrar|StoreSilent)"']

@@ -81,6 +81,11 @@ groups:
           and leadership:scopes_unled:max offset 1m > 0
           unless on (job) (leadership:longest_outage_seconds:max < 60 unless on (job) leadership:scope_outage_seconds:max > 60))
           or 0 * leadership:scopes_unled:max
+      # From protocol 10, a NotServed alert names each of these outages. The label lets Alertmanager page only for that alert.
+      - record: leadership:scopes_unled_labelled:for1m
+        expr: >-
+          label_replace(leadership:scopes_unled:for1m and on (job) mesh_leadership_protocol_version >= 10, "named", "true", "", "")
+          or on (job) leadership:scopes_unled:for1m
       - record: leadership:shards_unopened:for1m
         expr: >-
           (leadership:shards_unopened:max and min_over_time(leadership:shards_unopened:max[1m]) > 0
@@ -108,8 +113,12 @@ groups:
           rate(mesh_leadership_transitions_total{transition="expired"}[1m])
           or irate(mesh_leadership_transitions_total{transition="expired"}[3m])
           and mesh_leadership_transitions_total{transition="expired"}))
+      # A rollback is reported as soon as the nodes start, often before the first scrape, so a recent start counts from 0.
       - record: leadership:split_brain:increase10m
-        expr: max by (job, reason) (increase(mesh_leadership_split_brain_total[10m]))
+        expr: >-
+          max by (job, reason) (
+          (mesh_leadership_split_brain_total > 0 and on (job, instance) time() - process_start_time_seconds < 600)
+          or increase(mesh_leadership_split_brain_total[10m]))
       - record: leadership:sla_breaches:increase10m
         expr: max by (job) (increase(mesh_leadership_sla_breaches_total[10m]))
       # A failover follows a leader's failure. Nodes before 0.9 cannot tell it from a first election or an orderly restart.
@@ -215,13 +224,15 @@ groups:
       # A gap that nobody can refill stays until retention drops it, so count only those of the last day.
       - record: leadership:audit_missing:new1d
         expr: mesh_leadership_audit_missing_records - min_over_time(mesh_leadership_audit_missing_records[1d])
-      # Damage is often found at startup, before the first scrape, so a recent start counts from 0.
+      # Damage and a full disk are often found at startup, before the first scrape, so a recent start counts from 0.
       - record: leadership:audit_damage:increase1h
         expr: >-
-          (mesh_leadership_audit_damage_total and on (job, instance) time() - process_start_time_seconds < 3600)
+          (mesh_leadership_audit_damage_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600)
           or increase(mesh_leadership_audit_damage_total[1h])
       - record: leadership:audit_dropped_for_space:increase1h
-        expr: increase(mesh_leadership_audit_dropped_for_space_total[1h])
+        expr: >-
+          (mesh_leadership_audit_dropped_for_space_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600)
+          or increase(mesh_leadership_audit_dropped_for_space_total[1h])
       # The age of the oldest record. It counts as at least a week until the size limit drops records.
       - record: leadership:audit_retention_days:min
         expr: >-
@@ -237,7 +248,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Two members may have led one scope ({{ $labels.reason }})"
-          description: "The log line \"split brain\" and its audit record name the scope and the member."
+          description: "The log line \"split brain\" names the member, and usually the scope. Search the logs of all nodes."
           ends_after: 10m
           runbook: docs/runbooks/split-brain.md
       - alert: LeadershipClusterDown
@@ -288,7 +299,7 @@ groups:
           description: "No attempt has failed, but calls wait or fail meanwhile. Run omnirelay status to see the shards and their workers."
           runbook: docs/runbooks/alerts.md#leadershiploadingslow
       - alert: LeadershipScopesUnled
-        expr: leadership:scopes_unled:for1m > 0
+        expr: leadership:scopes_unled_labelled:for1m > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} scopes have no leader"

@@ -698,7 +698,7 @@ tests:
       - eval_time: 2m
         expr: ALERTS{alertname="LeadershipScopesUnled"}
         exp_samples:
-          - {labels: 'ALERTS{alertname="LeadershipScopesUnled", alertstate="firing", job="leadership", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipScopesUnled", alertstate="firing", job="leadership", named="true", severity="critical"}', value: 1}
       - eval_time: 2m
         expr: ALERTS{alertname="LeadershipScopeNotServed"}
         exp_samples:
