@@ -144,7 +144,7 @@ func TestARollbackIsReportedWithoutALiveSession(t *testing.T) {
 				err = stream.Send(m.request)
 			}
 			if got := metricOf(t, n, rollbackReports); got != float64(i+1) {
-				return fmt.Errorf("%v reports in all; the request's error: %w", got, err)
+				return errors.Join(fmt.Errorf("%v reports in all", got), err)
 			}
 			return nil
 		})
