@@ -184,7 +184,9 @@ func (o *Options) locate() (lack string, err error) {
 		}
 		o.Endpoints, witnessInFile = c.Endpoints(), c.Witness
 		if o.TLS == (transport.Files{}) {
-			lack = o.useCredential(c)
+			if lack, err = o.useCredential(c); err != nil {
+				return "", err
+			}
 		}
 	}
 	if lack != "" {

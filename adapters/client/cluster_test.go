@@ -120,3 +120,26 @@ func TestAClientWithoutOptions(t *testing.T) {
 		t.Errorf("it is %q at %q, with labels %v", c.MemberID(), c.o.Endpoints, c.o.Labels)
 	}
 }
+
+func TestAnUnusableMemberCredentialNamesTheClusterFile(t *testing.T) {
+	home := atHome(t)
+	authority, err := transport.NewAuthority("demo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(home, "cluster.json")
+	writeCluster(t, filepath.Join(home, "ca.pem"), string(authority.CertPEM()))
+	t.Setenv(ClusterVariable, path)
+	for entry, want := range map[string]string{
+		`{"cert":"m.pem","key":"m-key.pem"}`: "m.pem: no such file",
+		`{"cert":"m.pem"}`:                   "only one of cert and key",
+		`{"tokenFile":"token"}`:              "token: no such file",
+	} {
+		writeCluster(t, path, `{"nodes":[{"grpc":"127.0.0.1:1"}],"ca":"ca.pem","clients":{"member":`+entry+`}}`)
+		for _, member := range []string{"", "billing"} {
+			if _, err := New(Options{MemberID: member}); err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s as %q: got %v, want %q and the file's name", entry, member, err, want)
+			}
+		}
+	}
+}

@@ -32,19 +32,39 @@ func (o *Options) campaigns() bool { return o.MemberID != "" || o.learnsMember }
 
 // useCredential takes the member's credential from a cluster file. If there is none, and none in the options, it takes the
 // reader's, and returns what the file lacks.
-func (o *Options) useCredential(c *Cluster) (lack string) {
+func (o *Options) useCredential(c *Cluster) (lack string, err error) {
 	if o.TokenFile != "" {
 		o.TLS.CA = c.CA
-		return ""
+		return "", nil
 	}
 	o.TLS = c.Member()
 	if own := c.Clients["member"]; own != nil && o.Bearer == nil {
 		o.TokenFile = own.TokenFile
 	}
-	if o.TLS != (transport.Files{CA: c.CA}) || o.TokenFile != "" || o.Bearer != nil || o.Dial != nil {
-		return ""
+	if o.Dial != nil {
+		return "", nil
 	}
-	return o.useReader(c)
+	if o.TLS == (transport.Files{CA: c.CA}) && o.TokenFile == "" && o.Bearer == nil {
+		return o.useReader(c), nil
+	}
+	if err := checkCredential(o.TLS, o.TokenFile); err != nil {
+		return "", fmt.Errorf("clients.member of the cluster file %s is unusable: %w", c.Path, err)
+	}
+	return "", nil
+}
+
+// checkCredential reads the files of an entry in a cluster file.
+func checkCredential(files transport.Files, tokenFile string) (err error) {
+	if (files.Cert == "") != (files.Key == "") {
+		return errors.New("only one of cert and key is set; set both")
+	}
+	if files.Cert != "" {
+		_, err = transport.LoadCertificates(files, nil)
+	}
+	if err == nil && tokenFile != "" {
+		_, err = watched.OpenToken(tokenFile, slog.New(slog.DiscardHandler))
+	}
+	return err
 }
 
 // useReader leaves the client without a credential if it cannot use clients.read, because the nodes may allow anonymous reads.
@@ -54,14 +74,7 @@ func (o *Options) useReader(c *Cluster) (lack string) {
 		return fmt.Sprintf("no credential found in the cluster file %s; add clients.member, or clients.read for reading", c.Path)
 	}
 	files := transport.Files{CA: c.CA, Cert: reader.Cert, Key: reader.Key}
-	var certErr, tokenErr error
-	if reader.Cert != "" || reader.Key != "" {
-		_, certErr = transport.LoadCertificates(files, nil)
-	}
-	if reader.TokenFile != "" {
-		_, tokenErr = watched.OpenToken(reader.TokenFile, slog.New(slog.DiscardHandler))
-	}
-	if err := cmp.Or(certErr, tokenErr); err != nil {
+	if err := checkCredential(files, reader.TokenFile); err != nil {
 		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v", c.Path, err)
 	}
 	o.TLS, o.TokenFile = files, reader.TokenFile
