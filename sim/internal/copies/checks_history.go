@@ -134,6 +134,7 @@ func (w *World) follow(v *server, stored *store.Entry) {
 		w.checkLeaseRules(v, out)
 	}
 	for _, r := range out.Records {
+		w.noteRecord(r)
 		w.checkFence(v, r)
 	}
 	if w.takes != nil {
