@@ -100,7 +100,7 @@ export class Client {
   }
 
   #asMember(): Settings {
-    if (this.#settings.lack) throw new Refused('denied', this.#settings.lack)
+    if (this.#settings.lack && !this.#settings.mayLead) throw new Refused('denied', this.#settings.lack)
     return this.#settings
   }
 }

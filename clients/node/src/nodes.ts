@@ -52,6 +52,7 @@ export class Nodes {
   #failures = 0
   #lastFailure = ''
   #denials = 0
+  #tlsFailure: { url: URL, why: string } | undefined
   // The next such request is spared the short attempts. A session that one of them opens expires before its id arrives.
   #slow = { path: '', until: 0 }
   #steered: Connection | undefined
@@ -183,6 +184,7 @@ export class Nodes {
 
   served(): void {
     this.#failures = this.#denials = 0
+    this.#tlsFailure = undefined
     this.settings.accepted = true
     const { uses, steers } = this.sharing, sockets = uses ?? steers
     if (!sockets || this.#steered === this.#connection) return
@@ -211,7 +213,7 @@ export class Nodes {
     const mayPass = isRefused(error, 'denied', 'unauthenticated') && (connection.left.aborted || this.#denials++ <= urls.length)
     const isLate = isRefused(error, 'unauthenticated') && this.settings.awaitsRenewal
     if (error instanceof Refused && !mayPass && !isLate && !temporary.includes(error.code)) return error
-    const why = store ? messageOf(error) : `${connection.url.origin}: ${messageOf(error)}`
+    const why = store ? messageOf(error) : this.#describe(connection.url, error)
     const problem = store ? 'the store is not ready' : 'no node serves this process'
     this.#lastFailure = `${problem}: ${why}`
     if (++this.#failures === 2 * urls.length + 2) log(`${problem}; retrying: ${why}`)
@@ -221,6 +223,14 @@ export class Nodes {
     this.inDoubt ||= !isRefused(error, 'overloaded')
     if (!stays) this.leave(connection)
     return new Unavailable(why)
+  }
+
+  // A node that is down must not hide that another has refused the certificate.
+  #describe(url: URL, error: unknown): string {
+    const why = `${url.origin}: ${messageOf(error)}`, code: unknown = error instanceof Error && Reflect.get(error, 'code')
+    if (typeof code === 'string' && code.startsWith('ERR_SSL_')) this.#tlsFailure = { url, why }
+    else if (error instanceof Refused || this.#tlsFailure?.url === url) this.#tlsFailure = undefined
+    return this.#tlsFailure?.why ?? why
   }
 
   /** Moves on, unless that has happened already. Behind a load balancer, only a new connection reaches another node. */

@@ -121,6 +121,11 @@ export class Settings {
     return (typeof bearer === 'function' ? await bearer() : bearer)?.trim() // a token from a file may end with a newline
   }
 
+  /** Whether the credential can be a member's. One under clients.read may be, and only the nodes can judge a token. */
+  get mayLead(): boolean {
+    return !this.lack || this.tokenFile !== undefined || this.#credentials?.member !== undefined
+  }
+
   /** Whether a refused token was valid before, and may yet be replaced. */
   get awaitsRenewal(): boolean {
     return this.accepted && typeof this.#options.bearer === 'function'

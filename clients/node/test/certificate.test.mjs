@@ -14,8 +14,21 @@ export default function () {
     await lead('read/lock', async lease => assert.equal((await leader('read/lock', options)).fence, lease.fence), { ttl: 60_000 })
     await assert.rejects(once('read/job', 'key', () => {}, options), /reader.json has a credential only for reading/)
     await assert.rejects(leader('read/lock', { ...options, bearer: 'wrong' }), { code: 'unauthenticated' })
+    writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: { read: whole.clients.member } }))
+    assert.ok((await once('read/job', 'key', () => {}, options)).ran, "a member's certificate leads under either name, as in 0.8")
     writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: {} }))
     await assert.rejects(leader('read/lock', options), /no credential found in the cluster file .*reader.json/)
+  })
+
+  it('reports a refused certificate while another node is down', async () => {
+    const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
+    const [{ Nodes }, { Settings }] = await Promise.all(['nodes.js', 'settings.js'].map(internal))
+    const nodes = new Nodes(new Settings({ endpoints: ['https://127.0.0.1:1', 'https://127.0.0.1:2'], bearer: 'token', log() {} }))
+    const fail = (code, message) => nodes.failed(nodes.current, Object.assign(new Error(message), { code })).message
+    assert.match(fail('ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED', 'certificate expired'), /certificate expired/)
+    assert.match(fail('ECONNREFUSED', 'refused'), /certificate expired/)
+    assert.match(fail('ECONNREFUSED', 'refused'), /refused/, 'the first node is down too')
+    nodes.close()
   })
 
   it('leaves its connections when a certificate that is due has been renewed', async t => {

@@ -2,9 +2,12 @@
 
 import contextlib
 import json
+import ssl
 import subprocess
 
 import leadership
+from leadership._cluster import Cluster
+from leadership._nodes import Failover
 
 from .support import Case, cluster, needs_nodes, until
 
@@ -48,3 +51,10 @@ class CertificateTest(Case):
         path.write_text(json.dumps({**whole, "clients": {}}))
         with self.assertRaisesRegex(ValueError, "no credential found in the cluster file .*reader.json"):
             leadership.leader("read", cluster=path)
+
+    def test_a_node_that_is_down_does_not_hide_a_refused_certificate(self) -> None:
+        endpoints = ["https://127.0.0.1:1", "https://127.0.0.1:2"]
+        nodes = Failover(Cluster({"endpoints": endpoints, "bearer": "token"}), 1, warns=False)
+        errors = (ssl.SSLError("certificate expired"), ConnectionRefusedError("refused"), ConnectionRefusedError("refused"))
+        reasons = ["certificate expired" in str(nodes._move_on(error)[0]) for error in errors]
+        self.assertEqual(reasons, [True, True, False])  # in the end, the first node is down too

@@ -10,6 +10,7 @@ import math
 import re
 import secrets
 import socket
+import ssl
 import urllib.parse
 from collections.abc import Callable, Iterator
 from typing import NamedTuple, Protocol
@@ -147,6 +148,7 @@ class Failover:
         self._used = 0.0
         self._aborted = self._rejected = False
         self._is_suspect = False  # after a failure, idle connections may be broken too
+        self._tls_failure: tuple[int, str] | None = None  # the node whose handshake has failed, and why
 
     def steer(self) -> None:
         """Make the call's other connections follow this one to its node."""
@@ -203,6 +205,7 @@ class Failover:
         if response.status != 200:
             raise self._error_of(response)
         self._backoff.reset()
+        self._tls_failure = None
         if _clock.now() > due:
             self._backoff.answered_slowly(path)
         self._rejected = False
@@ -235,6 +238,12 @@ class Failover:
         addresses, is_direct = self._cluster.addresses, isinstance(self._cluster, Store)
         kind = Overloaded if isinstance(error, Overloaded) else Unavailable
         failure = kind(str(error) if is_direct else "{}:{}: {}".format(*addresses[self.index], error))
+        if isinstance(error, ssl.SSLError):
+            self._tls_failure = self.index, str(failure)
+        elif self._tls_failure and self._tls_failure[0] != self.index and isinstance(error, OSError):
+            failure = Unavailable(self._tls_failure[1])  # a node that is down must not hide a refused certificate
+        else:
+            self._tls_failure = None
         if self._aborted:
             self.close()
             return failure, 0
