@@ -8,9 +8,9 @@
 //
 // A replica validates a command, and answers at once if it already has the reply. Otherwise it forwards the command to
 // the registrar, and retries under the same request id until it has an answer or MaxElectionWindow has passed. The
-// registrar puts the commands of one loop iteration into one entry. One entry elects at most 4,096 leaders, and the
-// registrar proposes further entries for the rest. Records are written to disk later, because replaying the log after a
-// crash produces the same ones.
+// registrar puts the commands of one loop iteration into one entry; only reports of opened shards may wait for a later one.
+// One entry elects at most 4,096 leaders, and the registrar proposes further entries for the rest. Records are written to
+// disk later, because replaying the log after a crash produces the same ones.
 //
 // A copy of a request can arrive after the registry has discarded its reply. Executing it again does nothing if it
 // names a fencing token, or has a number as candidacies do. Opening a session and beginning or ending a back-off have
