@@ -116,7 +116,8 @@ const (
 	// FairShareProperty is broken when a worker is given a shard beyond twice its fair share, although no worker fails and another
 	// is as good.
 	FairShareProperty Property = "FairShare"
-	// KeptLoadProperty is broken when rebalancing interrupts a load at a worker that has opened a shard.
+	// KeptLoadProperty is broken when rebalancing starts to move a load at a worker that has opened a shard. From protocol 10,
+	// the newest loads beyond the worker's share may move.
 	KeptLoadProperty Property = "KeptLoad"
 	// BoundedMovesProperty is broken when a shard keeps moving although the workers do not change, or a failed one is tried too often.
 	BoundedMovesProperty Property = "BoundedMoves"

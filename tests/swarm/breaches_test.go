@@ -238,19 +238,29 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			s.campaigns = []*campaign{{span{0, forever}, nil, s.b}, {span{0, forever}, nil, &proc{}}}
 			time.Sleep(newsDelay)
 			for shard := range 9 {
-				g.begin(s.a, shardScope(shard))
+				g.begin(s.a, shardScope(shard), 1)
 			}
 		})},
 		"interrupted load": {ruleLoadsFinish, loaded(func(s staged, g *loadLog) {
-			g.returns(g.begin(s.a, "x"), nil)
-			slow := g.begin(s.a, "y")
+			g.returns(g.begin(s.a, "x", 1), nil)
+			slow := g.begin(s.a, "y", 2)
 			time.Sleep(10 * time.Second)
 			g.returns(slow, client.ErrHandOver)
 		})},
+		"oldest load of a burst interrupted": {ruleLoadsFinish, loaded(func(s staged, g *loadLog) {
+			s.campaigns = []*campaign{{span{0, forever}, nil, s.a}, {span{0, forever}, nil, s.b}}
+			g.returns(g.begin(s.a, "x", 1), nil)
+			oldest := g.begin(s.a, "y", 2)
+			for shard := range 9 {
+				g.begin(s.a, shardScope(shard), uint64(3+shard))
+			}
+			time.Sleep(10 * time.Second)
+			g.returns(oldest, client.ErrHandOver)
+		})},
 		"late retry": {ruleRetried, loaded(func(s staged, g *loadLog) {
-			g.returns(g.begin(s.a, "x"), errWork)
+			g.returns(g.begin(s.a, "x", 1), errWork)
 			time.Sleep(6 * time.Second)
-			g.begin(s.b, "x")
+			g.begin(s.b, "x", 2)
 		})},
 		"guard that loses its marks": {ruleNoStale, func(s staged) {
 			old, next := s.succession()

@@ -16,6 +16,7 @@ type load struct {
 	span
 	by       *proc
 	scope    string
+	fence    uint64
 	chosen   time.Duration // when Prepare began, or else Gained
 	released time.Duration // by Lost, or by a failure
 	err      error
@@ -31,8 +32,8 @@ type loadLog struct {
 	healthyUntil time.Duration // no worker fails before
 }
 
-func (g *loadLog) begin(p *proc, scope string) *load {
-	l := &load{span: span{g.now(), forever}, by: p, scope: scope, chosen: g.now(), released: forever}
+func (g *loadLog) begin(p *proc, scope string, fence uint64) *load {
+	l := &load{span: span{g.now(), forever}, by: p, scope: scope, fence: fence, chosen: g.now(), released: forever}
 	g.with(func() {
 		g.loads = append(g.loads, l)
 		g.note("%s gains %s", p, scope)
@@ -120,7 +121,7 @@ func (g *loadLog) judgeInterruption(l *load, later []*load) {
 func (g *loadLog) wasSurplus(l *load, at time.Duration) bool {
 	older, candidates := 0, 0
 	for _, other := range g.loads {
-		if other != l && other.by == l.by && other.from <= l.from+newsDelay && other.to > at-newsDelay {
+		if other.fence < l.fence && other.by == l.by && other.to > at-newsDelay {
 			older++
 		}
 	}

@@ -165,7 +165,7 @@ func (s *loadingService) work(p *proc) {
 		}
 	}
 	gained := func(ctx context.Context, _ int, t client.Token) (err error) {
-		l := s.begin(p, t.Scope)
+		l := s.begin(p, t.Scope, t.Fence)
 		if began, ok := prepared.LoadAndDelete(t.Scope); ok {
 			s.with(func() { l.chosen = began.(time.Duration) })
 		} else {

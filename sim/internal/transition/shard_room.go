@@ -179,7 +179,11 @@ func (q queries) shards() {
 			q.Fail(check.StepsProperty, m.Scope, "at revision %d, rebalancing would flood session %d with {%v}", a.Revision, x.Id, m)
 		}
 		moving[m.Scope] = true
-		if a.keepsLoading(sc) && !a.fillShare(sc, func(o *logpb.Scope) bool { return o.Ask == nil && !moving[o.Spec.Id] }) {
+		stays := func(o *logpb.Scope) bool { // the newest loads go first, unless they cannot move
+			stuck := o.Hold != nil || a.reserved(o) || a.runProtects(o.Spec.Id) || !a.pooled(o)
+			return o.Ask == nil && !moving[o.Spec.Id] && (o.Fence < sc.Fence || stuck)
+		}
+		if a.keepsLoading(sc) && !a.fillShare(sc, stays) {
 			q.Fail(check.KeptLoadProperty, m.Scope, "at revision %d, rebalancing would interrupt the load of {%v}", a.Revision, sc)
 		}
 	}
