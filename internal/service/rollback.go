@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // The registrar reports a rollback when a live session names a fencing token that the log never issued. That leaves out a member
@@ -60,14 +61,27 @@ func (s *Server) checkRollback(caller access.Caller, m memory) {
 	}
 	go func() {
 		defer r.checking.Unlock()
-		ctx, cancel := s.bounded(s.life)
-		defer cancel()
-		if s.barrier(ctx) != nil { // usually this copy is only behind
+		if !s.catchesUp() { // usually this copy is only behind
 			return
 		}
-		if claim, what := s.lacks(m); what != "" {
+		if claim, what := s.lacks(m); what != "" && s.outlastsJump(max(m.revision, claim.Fence)) {
 			r.reported[name] = true
 			s.o.Metrics.RollbackSeen(name, claim, what)
 		}
 	}()
+}
+
+func (s *Server) catchesUp() bool {
+	ctx, cancel := s.bounded(s.life)
+	defer cancel()
+	return s.barrier(ctx) == nil
+}
+
+// outlastsJump waits for a fence jump that may be under way, and reports whether none has passed a number. Nodes that start with
+// a jump may answer a read just before they apply it.
+func (s *Server) outlastsJump(number uint64) (outlasts bool) {
+	if backoff.Sleep(s.life, s.o.Window/2) && s.catchesUp() {
+		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { outlasts = !g.JumpedOver(number) })
+	}
+	return outlasts
 }

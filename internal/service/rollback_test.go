@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
@@ -51,7 +52,7 @@ func TestOnlyWhatAnUpToDateCopyLacksIsARollback(t *testing.T) {
 		"a token of invalid form": {memory: memory{led: []core.Claim{{Scope: "\n", Fence: 9}}}},
 	} {
 		reports := &rollbackCount{}
-		s := New(Options{Source: &laggingCopy{registry: registry.New(0), cutOff: c.cutOff}, Cluster: c.cluster, Metrics: reports})
+		s := New(Options{Source: &laggingCopy{registry: registry.New(0), cutOff: c.cutOff}, Cluster: c.cluster, Metrics: reports, Window: time.Millisecond})
 		for range 2 {
 			s.checkRollback(access.Caller{Member: "m"}, c.memory)
 			s.rollbacks.checking.Lock() // waits for the check

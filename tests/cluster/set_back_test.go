@@ -137,7 +137,7 @@ func TestARollbackIsReportedWithoutALiveSession(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		harness.Await(t, 2*time.Second, "one report about "+m.id, func() (err error) {
+		harness.Await(t, 10*time.Second, "one report about "+m.id, func() (err error) {
 			if m.request == nil {
 				_, err = member.KeepAlive(t.Context(), &controlpb.KeepAliveRequest{Session: lost, Number: 1, Cursor: lost})
 			} else {
