@@ -14,11 +14,11 @@ func TestOnlyABusyClusterRests(t *testing.T) {
 	for name, c := range map[string]struct{ ttl, idle, commit, apply, rest time.Duration }{
 		"distant":          {core.DefaultTTL, 200 * ms, 390 * ms, 0, 0},
 		"keeping up":       {core.DefaultTTL, ms, 102 * ms, 0, 0},
-		"busy":             {core.DefaultTTL, ms, 202 * ms, 0, 200 * ms},
-		"a short lease":    {200 * ms, ms, 102 * ms, 0, 180 * ms},
-		"only long leases": {time.Hour, ms, 202 * ms, 0, 200 * ms},
-		"slow to apply":    {core.DefaultTTL, ms, 2 * ms, 150 * ms, 100 * ms},
-		"distant and busy": {core.DefaultTTL, 100 * ms, 400 * ms, 0, 200 * ms},
+		"busy":             {core.DefaultTTL, ms, 202 * ms, 0, 400 * ms},
+		"a short lease":    {200 * ms, ms, 102 * ms, 0, 200 * ms},
+		"only long leases": {time.Hour, ms, 202 * ms, 0, 400 * ms},
+		"slow to apply":    {core.DefaultTTL, ms, 2 * ms, 150 * ms, 300 * ms},
+		"distant and busy": {core.DefaultTTL, 100 * ms, 400 * ms, 0, 400 * ms},
 		"after a fault":    {core.DefaultTTL, ms, 4 * time.Second, 0, maxRest},
 	} {
 		b := newBench(t, 1, nil)

@@ -10,7 +10,7 @@ import (
 
 func TestDeclarationsRestOnlyOnABusyCluster(t *testing.T) {
 	const commit = 300 * time.Millisecond
-	for roundTrip, want := range map[time.Duration]time.Duration{0: 400 * time.Millisecond, commit / commitTrips: 0} {
+	for roundTrip, want := range map[time.Duration]time.Duration{0: 600 * time.Millisecond, commit / commitTrips: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			var p declarationPace
 			done, _ := p.await(t.Context(), roundTrip, core.DefaultTTL)
