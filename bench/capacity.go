@@ -50,6 +50,10 @@ func capacity(b *bench) {
 				b.cleanUp()
 			}
 		}
+		for _, prefer := range []transport.Preference{transport.OnlyHTTP2, transport.OnlyHTTP3} {
+			(&costs{bench: b, system: s.name, cluster: b.start(s).(*oursCluster), unit: "subscribers", n: b.size(1000, 100)}).idleSubscribers(prefer)
+			b.cleanUp()
+		}
 	}
 }
 
@@ -132,6 +136,19 @@ func (c *costs) subscribers() {
 	})
 	c.add("CPU of all nodes per event and subscriber", "us", cpu/float64(events*c.n))
 	c.addMemory("subscriber")
+}
+
+// idleSubscribers measures what connections cost while no event is sent.
+func (c *costs) idleSubscribers(prefer transport.Preference) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	c.cluster.readBy = prefer
+	each(c.n, 16, func(int) { c.cluster.subscribe(ctx, 1, nil) })
+	c.bench.settle()
+	window := time.Duration(c.bench.times(30, 3)) * time.Second
+	cpu := c.cpuDuring(func() { time.Sleep(window) })
+	protocol := map[transport.Preference]string{transport.OnlyHTTP2: "HTTP/2", transport.OnlyHTTP3: "HTTP/3"}[prefer]
+	c.add("CPU of all nodes without events, "+protocol, "% of a core", cpu/1e4/window.Seconds())
 }
 
 // elections hands a tenth of the scopes over one at a time, and the others in parallel.
