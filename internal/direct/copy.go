@@ -26,7 +26,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/jobs"
 )
 
 const (
@@ -67,7 +67,7 @@ type Copy struct {
 	host    *host.Host
 	front   *front
 
-	jobs        *service.JobDesk
+	jobs        *jobs.Desk
 	jobsChanged chan struct{}
 
 	life    context.Context // its cause is why the replica halted
@@ -90,7 +90,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
 	c := &Copy{contact: cmp.Or(overtime.From(ctx), overtime.NewContact()), logger: o.Logger, clock: m.Clock, jobsChanged: make(chan struct{}, 1)}
-	c.jobs = &service.JobDesk{Queue: runqueue.New(rand.Uint64()), Clock: cmp.Or[clock.Source](m.Clock, &clock.Clock{}), Wake: c.wakeJobs}
+	c.jobs = &jobs.Desk{Queue: runqueue.New(rand.Uint64()), Clock: cmp.Or[clock.Source](m.Clock, &clock.Clock{}), Wake: c.wakeJobs}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
 	open := func(ctx context.Context, logger *slog.Logger) (*stores.Log, error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/copylink"
 	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/jobs"
 )
 
 // tendEvery is how often a copy with waiting jobs checks what they need.
@@ -92,7 +92,7 @@ type source struct {
 }
 
 // Jobs is part of service.JobSource.
-func (s source) Jobs() (*service.JobDesk, error) {
+func (s source) Jobs() (*jobs.Desk, error) {
 	if err := cmp.Or(context.Cause(s.copy.life), s.copy.store.conn.lockedOut()); err != nil {
 		return nil, core.Invalid("store", "the job cannot go on waiting: %v", err)
 	}

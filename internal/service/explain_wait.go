@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/internal/obstacle"
+	"github.com/omnirelay/leadership/internal/service/jobs"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -54,7 +55,7 @@ func explainWait(g *registry.Registry, id string, self core.SessionID) *controlp
 	}
 	if own, _ := g.Session(self); !scope.Led || answer.Leader != nil {
 		o := runqueue.ObstacleTo(g, id, registry.Prospect{CordonedBy: own.CordonedBy, ScopeCordoned: g.ScopeCordon(id) != nil, Selected: true})
-		answer.Reason, answer.Stop = obstacleProto(o), o != nil && o.EndsTry
+		answer.Reason, answer.Stop = jobs.ObstacleProto(o), o != nil && o.EndsTry
 	}
 	return answer
 }

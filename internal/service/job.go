@@ -1,13 +1,13 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"time"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/service/jobs"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -15,29 +15,35 @@ import (
 // listedKeys is how many keys the history of one job shows with their states.
 const listedKeys = 1000
 
-// BeginRun records that the caller begins a run of a job, unless its key is completed.
-func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
-	result, err := s.beginRecordedPeriod(ctx, r)
-	if result.GetVerdict() == core.KeySuperseded && !knowsVerdicts(r) {
-		// Of the codes that fit, only this one keeps the SDK of 0.3 from campaigning again.
-		return nil, core.Invalid("key", "the period %s was not run, because a later period is waiting or has begun; to make up for it, run the key without a period", r.GetKey())
+// TakeRun takes a lock or begins a run of a job for the caller, or says what it must do instead.
+func (s *Server) TakeRun(ctx context.Context, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
+	caller, err := member(ctx)
+	if err != nil {
+		return nil, err
 	}
-	verdict := core.KeyDue // the rules of protocol 4 give none
-	if result.GetCompleted() {
-		verdict = core.KeyCompleted
-	}
-	var traced bool
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { traced = g.TracesRuns() })
-	return &controlpb.BeginRunResponse{
-		Revision: result.GetRevision(), Completed: result.GetCompleted(), Verdict: cmp.Or(result.GetVerdict(), verdict), Attempts: result.GetAttempts(),
-		Traced: traced,
-	}, err
+	return s.jobs.TakeRun(ctx, caller, r)
 }
 
-// knowsVerdicts reports whether a request has a field that came with verdicts. Any other caller may read only
-// completed in the response, and would take a superseded period for one that has succeeded.
-func knowsVerdicts(r *controlpb.BeginRunRequest) bool {
-	return r.GetSince() != 0 || r.GetSchedule() != "" || r.GetMaxAttempts() != 0 || r.GetMaxRunTime() != nil
+// BeginRun records that the caller begins a run of a job, unless its key is completed.
+func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
+	return s.jobs.BeginRun(ctx, r)
+}
+
+// AwaitKey returns the verdict on a key of a job, once the key is not due or the caller's time to wait is over.
+func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
+	return s.jobs.AwaitKey(ctx, r)
+}
+
+// CompleteKey marks a key of a job as completed. For operators.
+func (s *Server) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.CompleteKeyCommand, r)
+	return &controlpb.CompleteKeyResponse{Revision: result.GetRevision()}, err
+}
+
+// ForgetKey removes a key or a schedule from the history of a job. For operators.
+func (s *Server) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.ForgetKeyCommand, r)
+	return &controlpb.ForgetKeyResponse{Revision: result.GetRevision()}, err
 }
 
 // ListJobs returns the histories of jobs.
@@ -48,7 +54,7 @@ func (s *Server) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*c
 	}
 	answer := &controlpb.ListJobsResponse{}
 	answer.Jobs, answer.Next, err = list(ctx, r, answer, (*controlpb.Job).GetScope, func(p part) ([]*controlpb.Job, *string, error) {
-		return s.jobs(r.GetScope(), p, answer)
+		return s.readJobs(r.GetScope(), p, answer)
 	})
 	if err != nil {
 		return nil, err
@@ -56,9 +62,9 @@ func (s *Server) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*c
 	return answer, nil
 }
 
-// jobs reads the job of one scope, or a part of all jobs if scope is empty. The first part also sets the
+// readJobs reads the job of one scope, or a part of all jobs if scope is empty. The first part also sets the
 // revision in answer.
-func (s *Server) jobs(scope string, p part, answer *controlpb.ListJobsResponse) (jobs []*controlpb.Job, next *string, err error) {
+func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsResponse) (listed []*controlpb.Job, next *string, err error) {
 	ids := []string{scope}
 	if scope == "" {
 		var all *registry.JobListing
@@ -79,14 +85,14 @@ func (s *Server) jobs(scope string, p part, answer *controlpb.ListJobsResponse) 
 	})
 	for i, status := range found {
 		job := wire.JobProto(status)
-		job.NextPeriod = nextPeriod(status)
+		job.NextPeriod = jobs.NextPeriod(status)
 		job.Problems = wire.JobProblemsProto(histories[i].Problems(time.Now().UnixNano()))
 		if scope == "" {
 			job.CompletedKeys = nil
 		} else {
 			job.Keys = wire.JobKeysProto(histories[i].Keys(listedKeys))
 		}
-		jobs = append(jobs, job)
+		listed = append(listed, job)
 	}
-	return jobs, next, err
+	return listed, next, err
 }

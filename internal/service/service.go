@@ -30,6 +30,7 @@ import (
 	"github.com/omnirelay/leadership/internal/load"
 	"github.com/omnirelay/leadership/internal/notify"
 	"github.com/omnirelay/leadership/internal/routefeed"
+	"github.com/omnirelay/leadership/internal/service/jobs"
 	"github.com/omnirelay/leadership/internal/trust"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -150,6 +151,7 @@ type Server struct {
 	waiters       atomic.Pointer[waiters]
 	shares        *sessionShares
 	rollbacks     rollbacks
+	jobs          *jobs.Server
 
 	health    *health.Server
 	readers   map[string]*places                           // by API
@@ -188,6 +190,7 @@ func New(o Options) *Server {
 	s.shares, s.rollbacks.reported = &sessionShares{}, map[string]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.members, s.dismiss = context.WithCancel(s.life)
+	s.jobs = s.newJobs()
 	s.setHealth()
 	return s
 }

@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"cmp"
@@ -17,32 +17,22 @@ import (
 // newLeaderEvery is how often a waiter hears of another leader. Otherwise each short run would cost every waiter a request.
 const newLeaderEvery = time.Second
 
-// JobSource is the [Source] of a copy in direct mode.
-type JobSource interface {
-	Source
-	// Jobs returns the copy's queue, or the reason why waiting cannot help.
-	Jobs() (*JobDesk, error)
-	// Taken is called before a caller learns of the session of its run. It returns the copy's ordinary TTL.
-	Taken(core.SessionID) time.Duration
-}
-
 // visit is a request in progress in direct mode.
 type visit struct {
 	*take
-	source JobSource
-	desk   *JobDesk
-	call   *runqueue.Call
+	desk *Desk
+	call *runqueue.Call
 }
 
 // takeFromQueue serves direct mode.
-func (s *Server) takeFromQueue(ctx context.Context, source JobSource, t *take) (answer *controlpb.TakeRunResponse, err error) {
+func (s *Server) takeFromQueue(ctx context.Context, t *take) (answer *controlpb.TakeRunResponse, err error) {
 	switch ttl := time.Duration(t.Open.GetOpenSession().TtlNs); {
 	case t.Begin == nil && core.IsJobLease(ttl):
 		return nil, core.Invalid("ttl", "%v; want %v to %v in direct mode, where only jobs can have more", ttl, core.MinDirectTTL, core.MaxDirectTTL)
 	case ttl < core.MinDirectTTL || ttl > core.MaxJobTTL:
 		return nil, core.Invalid("ttl", "%v; want %v to %v for a job in direct mode", ttl, core.MinDirectTTL, core.MaxJobTTL)
 	}
-	desk, err := source.Jobs()
+	desk, err := s.o.Direct.Jobs()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +45,7 @@ func (s *Server) takeFromQueue(ctx context.Context, source JobSource, t *take) (
 		next := runqueue.Step(answer.GetNext())
 		desk.leave(call, wait > 0 && ctx.Err() != nil || err == nil && next != runqueue.Watch && next != runqueue.Take)
 	}()
-	v := visit{t, source, desk, call}
+	v := visit{t, desk, call}
 	if wait == 0 {
 		if answer, err = s.awaitOutcome(ctx, v, decided); answer != nil || err != nil {
 			return answer, err
@@ -66,15 +56,15 @@ func (s *Server) takeFromQueue(ctx context.Context, source JobSource, t *take) (
 
 // awaitOutcome returns nil if the call's outlook is the answer.
 func (s *Server) awaitOutcome(ctx context.Context, v visit, decided <-chan struct{}) (answer *controlpb.TakeRunResponse, err error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.node.Bounded(ctx)
 	defer cancel()
 	select {
 	case <-decided:
 	case <-ctx.Done():
-		return nil, outcome(ctx, ctx.Err())
+		return nil, s.node.Outcome(ctx, ctx.Err())
 	}
 	var taken runqueue.Outcome
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.node.Read(func(g *registry.Registry, _ replica.Status) {
 		switch v.desk.inView(func(runqueue.Moment) { taken = v.call.Outcome(g) }); {
 		case taken.Token.Fence != 0 && (v.Begin == nil || taken.Attempts > 0):
 			answer = s.runAnswer(g, v.take, taken.Attempts)
@@ -89,28 +79,28 @@ func (s *Server) awaitOutcome(ctx context.Context, v visit, decided <-chan struc
 	})
 	switch t := taken.Token; {
 	case answer.GetSession() != nil:
-		pace := min(answer.Session.Ttl.AsDuration(), v.source.Taken(t.Session))
+		pace := min(answer.Session.Ttl.AsDuration(), s.o.Direct.Taken(t.Session))
 		answer.Session.KeepaliveInterval = durationpb.New(core.KeepaliveInterval(pace))
 	case t.Fence != 0:
-		_, err = s.Resign(ctx, &controlpb.ResignRequest{Session: uint64(t.Session), GivenUp: []*controlpb.Claim{{Scope: t.Scope, FenceToken: t.Fence}}})
+		_, err = s.commands.Resign(ctx, &controlpb.ResignRequest{Session: uint64(t.Session), GivenUp: []*controlpb.Claim{{Scope: t.Scope, FenceToken: t.Fence}}})
 	}
 	if answer != nil {
 		return answer, nil
 	}
 	if err = cmp.Or(taken.Refusal, err); err == nil { // only an append proves that the copy was current
-		err = s.barrier(ctx)
+		err = s.node.Barrier(ctx)
 	}
 	return nil, err
 }
 
 // watch returns when the caller has something else to do or to wait for, or its time to wait is over. It makes no call on the store.
 func (s *Server) watch(ctx context.Context, v visit, wait time.Duration) (answer *controlpb.TakeRunResponse, err error) {
-	waiting, stop := context.WithTimeout(s.members, min(wait, s.o.Window))
+	waiting, stop := context.WithTimeout(s.o.Members, min(wait, s.o.Window))
 	defer stop()
 	for first, began := (*runqueue.Obstacle)(nil), time.Now(); ; {
 		var o runqueue.Outlook
 		var changed <-chan struct{}
-		err = s.read(func(g *registry.Registry, _ replica.Status) {
+		err = s.node.Read(func(g *registry.Registry, _ replica.Status) {
 			o, changed = v.desk.outlook(v.call, g)
 			answer = v.answer(g, o)
 		})

@@ -1,8 +1,7 @@
-package service
+package jobs
 
 import (
 	"cmp"
-	"context"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,10 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/wire"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // The key of a period in a time zone contains the zone's offset, on which releases of the zone database can disagree. One
@@ -97,8 +93,8 @@ func inSchedule(p *logpb.Period, schedule string) *logpb.Period {
 	return &logpb.Period{Schedule: schedule, StartS: p.StartS, StartNs: p.StartNs}
 }
 
-// nextPeriod returns when the period after that of a job's last run begins, or nil if that is not known.
-func nextPeriod(job registry.JobStatus) *timestamppb.Timestamp {
+// NextPeriod returns when the period after that of a job's last run begins, or nil if that is not known.
+func NextPeriod(job registry.JobStatus) *timestamppb.Timestamp {
 	const day = 24 * time.Hour
 	start, err := time.Parse(time.RFC3339Nano, job.LastRun.GetKey())
 	if job.LastRun.GetPeriod() == nil || job.Period == 0 || err != nil {
@@ -118,44 +114,4 @@ func nextPeriod(job registry.JobStatus) *timestamppb.Timestamp {
 		return t
 	}
 	return nil
-}
-
-// beginRecordedPeriod executes a request to begin a run, under the key that the history has for its period.
-func (s *Server) beginRecordedPeriod(ctx context.Context, r *controlpb.BeginRunRequest) (*core.Result, error) {
-	ctx, cancel := s.bounded(ctx)
-	defer cancel()
-	zoned := false
-	convert := func(r *controlpb.BeginRunRequest) (*logpb.Command, error) {
-		c, err := wire.BeginRunCommand(r)
-		b := c.GetBeginRun()
-		if err != nil || b.Period == nil {
-			return c, err
-		}
-		zoned = periodIdentity(b) != nil
-		h, err := s.historyOfLeader(ctx, b)
-		b.Key, b.Period = recordedPeriod(h, b)
-		return c, err
-	}
-	result, err := ofMember(ctx, s, convert, r)
-	if zoned && result.GetVerdict() == core.KeySuperseded { // perhaps by another key of this period, announced since the read
-		return ofMember(ctx, s, convert, r)
-	}
-	return result, err
-}
-
-// historyOfLeader returns a history with all runs before that of b. Only the leader can begin a run, so the history
-// cannot gain one between this read and the command.
-func (s *Server) historyOfLeader(ctx context.Context, b *logpb.BeginRun) (h registry.JobHistory, err error) {
-	var elected bool
-	read := func(g *registry.Registry, _ replica.Status) {
-		h, elected = g.JobHistoryAt(b.Scope, wallclock.Now(s.o.Clock).UnixNano()), g.Leads(core.SessionID(b.Session), b.Scope, b.Fence)
-	}
-	// A period in UTC has one key, so the registry itself notices a result that has arrived since the election.
-	if s.o.Source.View(read); elected && periodIdentity(b) == nil {
-		return h, nil
-	}
-	if err = s.barrier(ctx); err == nil {
-		err = s.read(read)
-	}
-	return h, err
 }

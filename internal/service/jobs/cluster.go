@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"cmp"
@@ -27,32 +27,32 @@ type chance struct {
 
 // takeFromLog serves a cluster.
 func (s *Server) takeFromLog(ctx context.Context, t *take) (*controlpb.TakeRunResponse, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.node.Bounded(ctx)
 	defer cancel()
 	c, err := s.chanceOf(t)
 	// The command decides by itself, however old this copy is. But without a registrar it could begin a run much later, so a
 	// counted attempt waits for one.
 	if err != nil || !c.free || c.session == 0 || c.work.GetMaxAttempts() > 0 {
-		if err = s.barrier(ctx); err == nil {
+		if err = s.node.Barrier(ctx); err == nil {
 			c, err = s.chanceOf(t)
 		}
 	}
 	if err != nil || !c.free {
 		return c.answer, err
 	}
-	if err := mayStand(t.caller, t.Stand.GetStand()); err != nil {
+	if err := s.commands.MayStand(t.caller, t.Stand.GetStand()); err != nil {
 		return nil, err
 	}
 	if c.session != 0 {
 		return s.standOnce(ctx, t, c)
 	}
-	opened, err := s.OpenSession(ctx, openOf(t.caller, t.asked))
+	opened, err := s.commands.OpenSession(ctx, openOf(t.caller, t.asked))
 	if err != nil {
 		return nil, err
 	}
 	// If this node fails now, the session may expire before its caller learns of it. That must not use up a counted attempt.
 	c.session, c.answer.Next = opened.Session, string(runqueue.Take)
-	if !s.session(core.SessionID(c.session)).live {
+	if !s.isLive(core.SessionID(c.session)) {
 		return c.answer, nil
 	}
 	if c.work.GetMaxAttempts() == 0 {
@@ -66,14 +66,16 @@ func (s *Server) takeFromLog(ctx context.Context, t *take) (*controlpb.TakeRunRe
 	return c.answer, nil
 }
 
+func (s *Server) isLive(id core.SessionID) (live bool) {
+	s.node.View(func(g *registry.Registry, _ replica.Status) { _, live = g.Session(id) })
+	return live
+}
+
 // standOnce executes a take. After a refusal by the registry, the caller campaigns, and gets the reason from its own request.
 func (s *Server) standOnce(ctx context.Context, t *take, c chance) (*controlpb.TakeRunResponse, error) {
-	if err := s.actAs(t.caller, t.member()); err != nil {
-		return nil, err
-	}
 	wish := t.Stand.GetStand()
-	result, err := s.do(ctx, &logpb.Command{
-		RequestId: t.ID(), Base: c.answer.Revision, Actor: t.Stand.Actor, Quota: t.Stand.Quota, CorrelationId: cmp.Or(t.Stand.CorrelationId, traceOf(ctx)),
+	result, err := s.commands.ExecutePrepared(ctx, t.caller, t.member(), &logpb.Command{
+		RequestId: t.ID(), Base: c.answer.Revision, Actor: t.Stand.Actor, Quota: t.Stand.Quota, CorrelationId: t.Stand.CorrelationId,
 		Kind: &logpb.Command_Stand{Stand: &logpb.Stand{
 			Session: c.session, Selector: wish.Selector, Priority: wish.Priority, Declare: wish.Declare, Lock: wish.Lock, Once: true, Run: c.work,
 		}},
@@ -89,7 +91,7 @@ func (t *take) member() string { return cmp.Or(t.Open.GetOpenSession().GetMember
 
 func (s *Server) chanceOf(t *take) (c chance, err error) {
 	var supported bool
-	err = s.read(func(g *registry.Registry, status replica.Status) {
+	err = s.node.Read(func(g *registry.Registry, status replica.Status) {
 		supported = t.Begin == nil || g.KeepsJobKeys()
 		taken := g.Reply(t.ID())
 		switch leader, _ := g.Token(t.Scope()); {

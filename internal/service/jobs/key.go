@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"context"
@@ -14,18 +14,6 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// CompleteKey marks a key of a job as completed. For operators.
-func (s *Server) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
-	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.CompleteKeyCommand, r)
-	return &controlpb.CompleteKeyResponse{Revision: result.GetRevision()}, err
-}
-
-// ForgetKey removes a key or a schedule from the history of a job. For operators.
-func (s *Server) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
-	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.ForgetKeyCommand, r)
-	return &controlpb.ForgetKeyResponse{Revision: result.GetRevision()}, err
-}
-
 // AwaitKey returns the verdict on a key of a job, once the key is not due or the caller's time to wait is over.
 func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
 	return s.awaitKey(ctx, r, func(*controlpb.AwaitKeyResponse) bool { return true })
@@ -40,7 +28,7 @@ func (s *Server) awaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest, wai
 	if r.GetWait().AsDuration() < 0 {
 		return nil, core.Invalid("wait", "is %v, and must not be negative", r.GetWait().AsDuration())
 	}
-	waiting, stop := context.WithTimeout(s.members, min(r.GetWait().AsDuration(), s.o.Window))
+	waiting, stop := context.WithTimeout(s.o.Members, min(r.GetWait().AsDuration(), s.o.Window))
 	defer stop()
 	if err := s.prepareWait(ctx, work, r.GetWait().AsDuration() > 0); err != nil {
 		return nil, err
@@ -58,7 +46,7 @@ func (s *Server) awaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest, wai
 		if answer.Verdict != core.KeyDue || !waits(answer) {
 			return answer, nil
 		}
-		changed, stop := s.changes.When(s.jobChanged(work.Scope, access.CallerFrom(ctx).Member, history, answer))
+		changed, stop := s.o.Changes.When(s.jobChanged(work.Scope, access.CallerFrom(ctx).Member, history, answer))
 		select {
 		case <-changed:
 		case <-waiting.Done():
@@ -87,13 +75,13 @@ func (s *Server) jobChanged(scope, member string, h registry.JobHistory, answer 
 
 // crowded reports whether a job is running, and a member uses so many sessions that its callers should wait without one.
 func (s *Server) crowded(g *registry.Registry, h registry.JobHistory, member string) bool {
-	return h.Running() != nil && 2*g.LiveSessions(member) >= s.quotas().Sessions
+	return h.Running() != nil && 2*g.LiveSessions(member) >= s.node.SessionLimit()
 }
 
 // readJob returns the history of a job, and an answer to a member that does not consider the key yet.
 func (s *Server) readJob(work *logpb.BeginRun, member string) (answer *controlpb.AwaitKeyResponse, h registry.JobHistory, err error) {
 	var supported bool
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.node.Read(func(g *registry.Registry, _ replica.Status) {
 		h, supported = g.JobHistoryAt(work.Scope, wallclock.Now(s.o.Clock).UnixNano()), g.KeepsJobKeys()
 		answer = &controlpb.AwaitKeyResponse{
 			Revision: g.Revision(), Verdict: core.KeyDue, Running: wire.JobRunProto(h.Running()), ForgottenKeys: h.Forgotten(),
@@ -112,13 +100,13 @@ func (s *Server) readJob(work *logpb.BeginRun, member string) (answer *controlpb
 // prepareWait brings this node's copy up to date. If a member waits for a new period of a job that it may run, it also
 // announces that period.
 func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bool) error {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.node.Bounded(ctx)
 	defer cancel()
-	if err := s.barrier(ctx); err != nil || !waits || work.Period == nil {
+	if err := s.node.Barrier(ctx); err != nil || !waits || work.Period == nil {
 		return err
 	}
 	caller, announces := access.CallerFrom(ctx), false
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+	s.node.View(func(g *registry.Registry, _ replica.Status) {
 		sc, declared := g.Scope(work.Scope)
 		may := declared && caller.MayLead(sc.Spec) == nil || !declared && caller.MayDeclare(&logpb.Selector{Id: work.Scope}) == nil
 		h := g.JobHistoryAt(work.Scope, wallclock.Now(s.o.Clock).UnixNano())
@@ -129,6 +117,6 @@ func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bo
 		return nil
 	}
 	announce := &logpb.AnnouncePeriod{Scope: work.Scope, Key: work.Key, Period: work.Period}
-	_, err := s.execute(ctx, caller, &logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: announce}})
+	_, err := s.commands.Execute(ctx, caller, &logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: announce}})
 	return err
 }

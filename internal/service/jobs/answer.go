@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ import (
 
 func (t *take) answer(g *registry.Registry, o runqueue.Outlook) *controlpb.TakeRunResponse {
 	return &controlpb.TakeRunResponse{
-		Revision: g.Revision(), Next: string(o.Next), Verdict: o.Verdict, Obstacle: obstacleProto(o.Obstacle),
+		Revision: g.Revision(), Next: string(o.Next), Verdict: o.Verdict, Obstacle: ObstacleProto(o.Obstacle),
 		Traced: g.TracesRuns(), ForgottenKeys: g.JobHistory(t.Scope()).Forgotten(),
 	}
 }
@@ -43,7 +43,8 @@ func (t *take) strandedAnswer(g *registry.Registry, fence uint64) *controlpb.Tak
 	return answer
 }
 
-func obstacleProto(o *runqueue.Obstacle) *controlpb.RunObstacle {
+// ObstacleProto converts an obstacle, and describes it for people. It returns nil if o is nil.
+func ObstacleProto(o *runqueue.Obstacle) *controlpb.RunObstacle {
 	if o == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"cmp"
@@ -9,8 +9,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -18,19 +16,15 @@ import (
 
 const maxCallID = 100 // bytes
 
-// TakeRun takes a lock or begins a run of a job for the caller, or says what it must do instead.
-func (s *Server) TakeRun(ctx context.Context, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
-	caller, err := member(ctx)
-	if err != nil {
-		return nil, err
-	}
+// TakeRun takes a lock or begins a run of a job for the caller, or says what it must do instead. The caller must be a member.
+func (s *Server) TakeRun(ctx context.Context, caller access.Caller, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
 	t, err := s.checkTake(caller, r)
 	if err != nil {
 		return nil, err
 	}
-	switch source, direct := s.o.Source.(JobSource); {
+	switch direct := s.o.Direct != nil; {
 	case direct && t.Open != nil:
-		return s.takeFromQueue(ctx, source, t)
+		return s.takeFromQueue(ctx, t)
 	case r.GetLock() || !direct && r.GetShareSession() && r.GetWait().AsDuration() == 0:
 		return s.takeFromLog(ctx, t)
 	}
@@ -69,14 +63,8 @@ func (s *Server) checkTake(caller access.Caller, r *controlpb.TakeRunRequest) (*
 		t.Open, openErr = wire.OpenSessionCommand(openOf(caller, r))
 	}
 	err := cmp.Or(beginErr, standErr, openErr)
-	for _, c := range []*logpb.Command{t.Open, t.Stand, t.Begin} {
-		if c != nil && err == nil {
-			s.complete(c, caller)
-			err = cmp.Or(registry.CompleteCommand(c), registry.ValidateCommand(c))
-		}
-	}
-	if err == nil && t.Open != nil {
-		err = s.mayOpen(caller, t.Open.GetOpenSession())
+	if err == nil {
+		err = s.commands.Prepare(caller, t.Open, t.Stand, t.Begin)
 	}
 	return t, err
 }

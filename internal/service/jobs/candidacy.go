@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/runqueue"
-	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -28,7 +27,7 @@ func (s *Server) takeByCandidacy(ctx context.Context, caller access.Caller, r *c
 	answer := &controlpb.TakeRunResponse{Revision: key.Revision, Verdict: key.Verdict, ForgottenKeys: key.ForgottenKeys}
 	next, opens := runqueue.Campaign, r.GetOpen() != nil && r.GetWait().AsDuration() == 0
 	switch {
-	case opens && s.hasOpened(caller, candidacyOf(caller, r)): // a retry, which must not take its own run for another's
+	case opens && s.commands.HasOpened(caller, candidacyOf(caller, r)): // a retry, which must not take its own run for another's
 		answer.Verdict = core.KeyDue
 	case key.Verdict != core.KeyDue, key.Running != nil && r.GetNoWait():
 		next = runqueue.Stop
@@ -38,7 +37,7 @@ func (s *Server) takeByCandidacy(ctx context.Context, caller access.Caller, r *c
 		next = runqueue.Take
 	}
 	if answer.Next = string(next); next == runqueue.Campaign && opens {
-		if answer.Session, err = s.OpenSession(ctx, candidacyOf(caller, r)); err != nil {
+		if answer.Session, err = s.commands.OpenSession(ctx, candidacyOf(caller, r)); err != nil {
 			return nil, err
 		}
 	}
@@ -52,21 +51,14 @@ func candidacyOf(caller access.Caller, r *controlpb.TakeRunRequest) *controlpb.O
 	return open
 }
 
-func (s *Server) hasOpened(caller access.Caller, open *controlpb.OpenSessionRequest) (has bool) {
-	if c, err := wire.OpenSessionCommand(open); err == nil {
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { has = g.Reply(logID(caller, c)).GetSession() != 0 })
-	}
-	return has
-}
-
 // beginIfElected completes an answer with the run of its session, or with the leader that is in its way.
 func (s *Server) beginIfElected(ctx context.Context, r *controlpb.TakeRunRequest, answer *controlpb.TakeRunResponse) {
 	var own core.Token
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+	s.node.View(func(g *registry.Registry, _ replica.Status) {
 		if t, led := g.Token(r.GetScope()); uint64(t.Session) == answer.Session.GetSession() {
 			own = t
 		} else if led && answer.Verdict == core.KeyDue {
-			answer.Obstacle = obstacleProto(runqueue.ObstacleTo(g, t.Scope, registry.Prospect{}))
+			answer.Obstacle = ObstacleProto(runqueue.ObstacleTo(g, t.Scope, registry.Prospect{}))
 		}
 	})
 	// If this node fails now, the session may expire before its caller learns of it. That must not use up a counted attempt.

@@ -1,4 +1,4 @@
-package service
+package jobs
 
 import (
 	"sync"
@@ -10,8 +10,8 @@ import (
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
-// JobDesk shares a copy's run queue among goroutines. They use it only within a view, so the replica needs no lock for it.
-type JobDesk struct {
+// Desk shares a copy's run queue among goroutines. They use it only within a view, so the replica needs no lock for it.
+type Desk struct {
 	Queue *runqueue.Queue
 	Clock clock.Source
 	Host  interface {
@@ -28,19 +28,19 @@ type JobDesk struct {
 }
 
 // Use calls f, which may use the queue.
-func (d *JobDesk) Use(f func(runqueue.Moment)) {
+func (d *Desk) Use(f func(runqueue.Moment)) {
 	d.Host.View(func(*registry.Registry, replica.Status) { d.inView(f) })
 }
 
 // inView is like Use, for a caller that is within a view.
-func (d *JobDesk) inView(f func(runqueue.Moment)) {
+func (d *Desk) inView(f func(runqueue.Moment)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f(runqueue.Moment{Now: d.Clock.Now(), WallNs: wallclock.Now(d.Clock).UnixNano()})
 }
 
 // Turned wakes the requests for which the replica has news. No view may run meanwhile.
-func (d *JobDesk) Turned() {
+func (d *Desk) Turned() {
 	if d.plans == d.Queue.Plans() {
 		return
 	}
@@ -57,7 +57,7 @@ func (d *JobDesk) Turned() {
 }
 
 // enter is [runqueue.Queue.Enter]. For a take, decided is closed when it has an outcome.
-func (d *JobDesk) enter(r *runqueue.Request, takes bool) (c *runqueue.Call, decided <-chan struct{}, err error) {
+func (d *Desk) enter(r *runqueue.Request, takes bool) (c *runqueue.Call, decided <-chan struct{}, err error) {
 	d.Use(func(at runqueue.Moment) {
 		if c, err = d.Queue.Enter(at, r, takes); err != nil || !takes {
 			return
@@ -76,7 +76,7 @@ func (d *JobDesk) enter(r *runqueue.Request, takes bool) (c *runqueue.Call, deci
 	return c, decided, err
 }
 
-func (d *JobDesk) leave(c *runqueue.Call, over bool) {
+func (d *Desk) leave(c *runqueue.Call, over bool) {
 	d.Use(func(at runqueue.Moment) {
 		d.Queue.Leave(at.Now, c, over)
 		if decided := d.takes[c]; decided != nil && !c.Pending() {
@@ -88,7 +88,7 @@ func (d *JobDesk) leave(c *runqueue.Call, over bool) {
 }
 
 // outlook must be called within a view. changed is closed after the next plan.
-func (d *JobDesk) outlook(c *runqueue.Call, g *registry.Registry) (o runqueue.Outlook, changed <-chan struct{}) {
+func (d *Desk) outlook(c *runqueue.Call, g *registry.Registry) (o runqueue.Outlook, changed <-chan struct{}) {
 	d.inView(func(at runqueue.Moment) {
 		if d.planned == nil {
 			d.planned = make(chan struct{})
