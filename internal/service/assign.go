@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -184,7 +185,7 @@ func assignmentProto(a registry.AssignmentStatus) *controlpb.Assignment {
 	p := &controlpb.Assignment{
 		Scope: a.Scope, Process: to.GetProcess(), MemberId: to.GetMemberId(), AssignedAt: timestamppb.New(time.Unix(0, to.GetSinceNs())),
 		CoordinatorScope: to.GetCoordinator().GetScope(), CoordinatorFence: to.GetCoordinator().GetFence(),
-		Met: a.Unmet == "", Reason: string(a.Unmet), Detail: describeObstacle(a.Unmet),
+		Met: a.Unmet == "", Reason: string(a.Unmet), Detail: explain.DescribeObstacle(a.Unmet),
 	}
 	if !p.Met {
 		p.UnmetSince = timestamppb.New(time.Unix(0, max(to.GetSinceNs(), to.GetLostNs(), a.Leader.IssuedAtWall)))

@@ -7,6 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -54,7 +55,7 @@ func (s *Server) waitersOf(g *registry.Registry) *waiters {
 	n := &waiters{registry: weak.Make(g), revision: g.Revision(), byID: map[string]*waiter{}}
 	seen := map[string]bool{}
 	for _, session := range g.Sessions() {
-		if ineligible(session) == "" && !s.isNodesOwn(g, session) {
+		if explain.Ineligible(session) == "" && !s.isNodesOwn(g, session) {
 			n.addCandidacies(session, seen)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -103,7 +104,7 @@ func (s *Server) processProto(g *registry.Registry, session registry.SessionStat
 	p := &controlpb.Process{
 		Name: session.Process, MemberId: session.MemberID, Session: uint64(session.ID), Health: sessionHealth(session).String(),
 		Address: session.Address, Labels: shownLabels(session), Weight: session.Weight, Cordoned: session.Cordoned, Draining: session.Draining,
-		Ineligible: ineligible(session), Leads: uint32(session.Led), Node: s.isNodesOwn(g, session),
+		Ineligible: explain.Ineligible(session), Leads: uint32(session.Led), Node: s.isNodesOwn(g, session),
 	}
 	if session.Led > 0 {
 		group := g.Group(&logpb.Cordon{MemberId: session.MemberID, Process: session.Process})
@@ -117,17 +118,6 @@ func shownLabels(session registry.SessionStatus) map[string]string {
 	delete(labels, registry.ExitDigestLabel) // it tells an operator nothing
 	delete(labels, releaseLabel)
 	return labels
-}
-
-// ineligible returns why a session cannot be elected for any scope, or an empty string.
-func ineligible(session registry.SessionStatus) string {
-	switch {
-	case strings.Contains(session.CordonedBy, "="):
-		return "zone-drained"
-	case session.Cordoned:
-		return "cordoned"
-	}
-	return session.Ineligible
 }
 
 // isNodesOwn reports whether a session belongs to a node's own member. A program that embeds a node may have the same

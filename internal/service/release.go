@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
+	"github.com/omnirelay/leadership/internal/service/explain"
 )
 
 const (
@@ -49,7 +50,7 @@ func (s *Server) labelRelease(open *logpb.OpenSession) {
 func CopyVersions(g *registry.Registry) []CopyVersion {
 	all := []CopyVersion{}
 	for _, s := range g.Sessions() {
-		c := CopyVersion{Name: processName(s.MemberID, s.Process), Leads: s.Led, Jobs: []string{}}
+		c := CopyVersion{Name: explain.ProcessName(s.MemberID, s.Process), Leads: s.Led, Jobs: []string{}}
 		c.Version, c.Upgrade = releaseOf(s.Labels, g.RulesVersion(), registry.ProtocolVersion)
 		for _, scope := range g.LedBy(s.ID, s.Led) {
 			if g.JobHistory(scope).Running() != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -118,7 +119,7 @@ func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatus
 		if ailing[id] {
 			continue
 		}
-		if ailing[id] = sessionHealth(session) != core.HealthAlive || ineligible(session) != ""; !ailing[id] {
+		if ailing[id] = sessionHealth(session) != core.HealthAlive || explain.Ineligible(session) != ""; !ailing[id] {
 			continue
 		}
 		answer.AilingProcessCount++

@@ -1,37 +1,22 @@
-package service
+package explain
 
 import (
-	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/runqueue"
 	"github.com/omnirelay/leadership/internal/obstacle"
 	"github.com/omnirelay/leadership/internal/service/jobs"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// ExplainWait says what keeps a session from leading a scope. Every standby polls it, so it must only look up single
-// scopes and sessions.
-func (s *Server) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitRequest) (answer *controlpb.ExplainWaitResponse, err error) {
-	if err := core.ParseScopeID(r.GetScope()); err != nil {
-		return nil, err
-	}
-	if err := s.prepareRead(ctx, "", r.GetLinearizable()); err != nil {
-		return nil, err
-	}
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
-		answer = explainWait(g, r.GetScope(), core.SessionID(r.GetSession()))
-	})
-	return answer, err
-}
-
-func explainWait(g *registry.Registry, id string, self core.SessionID) *controlpb.ExplainWaitResponse {
+// Wait says what keeps the session self from leading the scope id. It must only look up single scopes and sessions.
+func Wait(g *registry.Registry, id string, self core.SessionID) *controlpb.ExplainWaitResponse {
 	answer := &controlpb.ExplainWaitResponse{}
 	answer.Obstacle, answer.Cordon = cordonAgainst(g, id, self)
 	scope, declared := g.Scope(id)
@@ -68,7 +53,7 @@ func cordonAgainst(g *registry.Registry, scope string, self core.SessionID) (kin
 		return obstacle.ScopeCordoned, fmt.Sprintf("the scope %s is cordoned", scope)
 	case !session.Cordoned:
 		return "", ""
-	case ineligible(session) == obstacle.ZoneDrained:
+	case Ineligible(session) == obstacle.ZoneDrained:
 		return obstacle.ZoneDrained, fmt.Sprintf("the zone of the process %s is cordoned or drained", session.Process)
 	case session.CordonedBy == session.MemberID:
 		kind = obstacle.MemberCordoned
@@ -76,4 +61,15 @@ func cordonAgainst(g *registry.Registry, scope string, self core.SessionID) (kin
 		kind = obstacle.ProcessCordoned
 	}
 	return kind, fmt.Sprintf("the process %s or its member %s is cordoned", session.Process, session.MemberID)
+}
+
+// Ineligible returns why a session cannot be elected for any scope, or an empty string.
+func Ineligible(session registry.SessionStatus) string {
+	switch {
+	case strings.Contains(session.CordonedBy, "="):
+		return "zone-drained"
+	case session.Cordoned:
+		return "cordoned"
+	}
+	return session.Ineligible
 }

@@ -1,4 +1,4 @@
-package service
+package explain
 
 import (
 	"context"
@@ -41,7 +41,7 @@ func isTurningPoint(r *core.Record) bool {
 
 // scopeTrail reads the past of one scope.
 type scopeTrail struct {
-	server  *Server
+	node    Node
 	scope   string
 	untilNs int64  // the first time that is later than the explained one
 	lastSeq uint64 // the newest record that the rest of the explanation reflects
@@ -85,7 +85,7 @@ func isLeaderless(r *core.Record) bool {
 // first returns the first wanted record that q finds. It returns nil if there is none, or if the search takes too long.
 func (t *scopeTrail) first(ctx context.Context, q auditquery.Query, wanted func(*core.Record) bool) (*core.Record, error) {
 	for q.Limit = trailPage; t.pages < maxTrailPages; t.pages++ {
-		page, extent, err := t.server.searchAudit(ctx, q)
+		page, extent, err := t.node.SearchAudit(ctx, q)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,10 @@
-package service
+// Package explain says who leads a scope and why ([Scope]), and what keeps a session from leading one ([Wait]). It reads the
+// present from the registry and the past from the audit trail, and words the sentences that the CLI and the page show.
+package explain
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -11,16 +14,45 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-const (
-	// maxCandidates is how many other candidates an explanation lists.
-	maxCandidates = 100
-	// maxClockLead is how far a caller's clock may be ahead before its present counts as the future.
-	maxClockLead = time.Minute
-)
+// maxCandidates is how many other candidates an explanation lists.
+const maxCandidates = 100
+
+// Node is the node that explains a scope.
+type Node interface {
+	// Read calls f with the node's copy of the registry, or refuses because that may be stale.
+	Read(f func(*registry.Registry, replica.Status)) error
+	// Details and Cordon are called within Read. Cordon returns nil if the scope is not cordoned.
+	Details(g *registry.Registry, scope registry.ScopeStatus) Details
+	Cordon(g *registry.Registry, scope string) *controlpb.ScopeCordon
+	// SearchAudit returns one page of the whole audit trail.
+	SearchAudit(ctx context.Context, q auditquery.Query) (auditquery.Page, auditquery.Extent, error)
+	// ExpiresAt returns when a session ends unless it is renewed, in Unix nanoseconds.
+	ExpiresAt(session core.SessionID) int64
+}
+
+// Details are the facts about a declared scope that its status lacks.
+type Details struct {
+	Assignment registry.AssignmentStatus
+	Successor  string          // the process that the pending handover is for
+	LedByNode  bool            // a node leads the scope while an application campaigns for it
+	Failing    registry.Outage // zero unless its leaders fail
+}
+
+// Question asks about one scope at one time.
+type Question struct {
+	Scope   string
+	AtNs    int64 // in Unix nanoseconds
+	Present bool  // the caller gave no time, and AtNs is now
+	Direct  bool  // the registry is in direct mode
+}
+
+// ErrUnknownScope means that neither the registry nor the audit trail knows the scope.
+var ErrUnknownScope = errors.New("unknown scope")
 
 // explanation holds the facts about one scope at one time.
 type explanation struct {
@@ -33,33 +65,23 @@ type explanation struct {
 
 	// The remaining fields describe the present, whatever atNs is.
 	status  registry.ScopeStatus // its Spec is nil if the scope is not declared
-	details scopeDetails
+	details Details
+	cordon  *controlpb.ScopeCordon
 	contest registry.Explanation
 	lastRun *logpb.Run                // nil unless the scope is a job's
 	cordons map[core.SessionID]string // for each cordoned candidate, its SessionStatus.CordonedBy
 }
 
-// ExplainScope says who leads a scope, or led it at an earlier time, and why.
-func (s *Server) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
-	if err := core.ParseScopeID(r.GetScope()); err != nil {
-		return nil, err
-	}
-	now := time.Now()
-	atNs, err := wallNs("at", r.GetAt(), now.UnixNano())
-	if err != nil {
-		return nil, err
-	}
-	if atNs > now.Add(maxClockLead).UnixNano() {
-		return nil, core.Invalid("at", "%s is in the future; give an earlier time, or none for the present", r.GetAt().AsTime().Format(time.RFC3339))
-	}
-	e := &explanation{scope: r.GetScope(), atNs: atNs, present: r.GetAt() == nil, direct: s.o.Cluster == core.DirectCluster}
-	trail := scopeTrail{server: s, scope: e.scope, untilNs: atNs + 1}
+// Scope says who leads a scope, or led it at an earlier time, and why. It returns [ErrUnknownScope], or an error of the node.
+func Scope(ctx context.Context, node Node, q Question) (*controlpb.ExplainScopeResponse, error) {
+	e := &explanation{scope: q.Scope, atNs: q.AtNs, present: q.Present, direct: q.Direct}
+	trail := scopeTrail{node: node, scope: e.scope, untilNs: e.atNs + 1}
 	if e.present {
 		trail.untilNs = math.MaxInt64 // the registrar's clock may be ahead
 	}
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err := node.Read(func(g *registry.Registry, _ replica.Status) {
 		trail.lastSeq, _ = g.History().Head()
-		s.readPresent(g, e)
+		e.readPresent(g, node)
 	})
 	if err != nil {
 		return nil, err
@@ -67,29 +89,28 @@ func (s *Server) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequ
 	if e.past, err = trail.read(ctx); err != nil {
 		return nil, err
 	}
-	if e.status.Spec == nil && e.details.cordon == nil && e.lastRun == nil && e.past.latest == nil && (e.present || e.past.missing == "" && !e.past.later) {
-		return nil, errUnknownScope(e.scope)
+	if e.status.Spec == nil && e.cordon == nil && e.lastRun == nil && e.past.latest == nil && (e.present || e.past.missing == "" && !e.past.later) {
+		return nil, ErrUnknownScope
 	}
 	e.findLeader()
 	if e.present && e.leader != nil {
-		e.leader.ExpiresAtWall = s.o.Source.ExpiresAt(e.leader.Session)
+		e.leader.ExpiresAtWall = node.ExpiresAt(e.leader.Session)
 	}
 	return e.proto(), nil
 }
 
-func (s *Server) readPresent(g *registry.Registry, e *explanation) {
+func (e *explanation) readPresent(g *registry.Registry, node Node) {
 	job, _ := g.Job(e.scope)
-	e.lastRun = job.LastRun
+	e.lastRun, e.cordon = job.LastRun, node.Cordon(g, e.scope)
 	status, declared := g.Scope(e.scope)
 	if !declared {
-		e.details.cordon = scopeCordonOf(g, e.scope)
 		return
 	}
 	e.status = status
 	if e.present {
 		one := []registry.ScopeStatus{status}
 		g.ExplainVacanciesAt(one, e.atNs)
-		e.status, e.details = one[0], detailsOf(g, one, s.newNodeLed(g))[0]
+		e.status, e.details = one[0], node.Details(g, one[0])
 		e.contest, _ = g.Explain(e.scope, e.atNs)
 		e.cordons = map[core.SessionID]string{}
 		for _, c := range e.contest.Candidates {

@@ -1,4 +1,4 @@
-package service
+package explain
 
 import (
 	"cmp"
@@ -177,7 +177,7 @@ func (e *explanation) whyAhead() (all []string) {
 			why = "it leads fewer other scopes for its weight"
 		}
 		if why != "" {
-			all = append(all, fmt.Sprintf("%s now ranks ahead of %s because %s.", leaderName(e.leader), processName(c.MemberID, c.Process), why))
+			all = append(all, fmt.Sprintf("%s now ranks ahead of %s because %s.", leaderName(e.leader), ProcessName(c.MemberID, c.Process), why))
 		}
 	}
 	return all
@@ -201,7 +201,7 @@ func advantage(leader, c registry.Candidate) string {
 func zoneText(c registry.Candidate) string { return cmp.Or(c.Zone, "the unnamed zone") }
 
 func (e *explanation) cordoned() string {
-	c := e.details.cordon
+	c := e.cordon
 	if c == nil {
 		return ""
 	}
@@ -243,30 +243,30 @@ func (e *explanation) handover() string {
 	}
 	to := ""
 	if ask.To != "" {
-		to = " to " + processName(ask.To, e.details.successor)
+		to = " to " + ProcessName(ask.To, e.details.Successor)
 	}
 	return fmt.Sprintf("A handover%s (%s) has been pending since %s.", to, ask.Reason, timeText(ask.Since))
 }
 
 func (e *explanation) unmetAssignment() string {
-	a := e.details.assignment
+	a := e.details.Assignment
 	if a.Assigned == nil || a.Unmet == "" {
 		return ""
 	}
-	return fmt.Sprintf("The scope is assigned to %s, but %s.", processName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
+	return fmt.Sprintf("The scope is assigned to %s, but %s.", ProcessName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
 }
 
 // whyUnmet returns a clause in which "it" is the assignee.
 func (e *explanation) whyUnmet() string {
-	unmet := e.details.assignment.Unmet
+	unmet := e.details.Assignment.Unmet
 	if i := slices.IndexFunc(e.contest.Candidates, func(c registry.Candidate) bool { return c.Obstacle == unmet && e.isAssignee(c) }); i >= 0 {
 		return e.obstacleText(e.contest.Candidates[i])
 	}
-	return describeObstacle(unmet)
+	return DescribeObstacle(unmet)
 }
 
 func (e *explanation) isAssignee(c registry.Candidate) bool {
-	to := e.details.assignment.Assigned
+	to := e.details.Assignment.Assigned
 	return to.GetMemberId() == c.MemberID && (to.GetProcess() == "" || to.GetProcess() == c.Process)
 }
 
@@ -274,7 +274,7 @@ func (e *explanation) isAssignee(c registry.Candidate) bool {
 func (e *explanation) obstacleText(c registry.Candidate) string {
 	switch by := e.cordons[c.Session]; {
 	case by == "":
-		return describeObstacle(c.Obstacle)
+		return DescribeObstacle(c.Obstacle)
 	case by == c.MemberID:
 		return "an operator has cordoned or drained its member, " + by
 	case by == core.ProcessID(c.MemberID, c.Process):
@@ -285,7 +285,7 @@ func (e *explanation) obstacleText(c registry.Candidate) string {
 }
 
 func (e *explanation) nodeLeads() string {
-	if e.details.ledByNode == nil {
+	if !e.details.LedByNode {
 		return ""
 	}
 	return "The leader is a node, which does no work for the scope. To leave it to your programs, set ledBy: members for it in every node's configuration."
@@ -311,7 +311,7 @@ func (e *explanation) whyNotOthers() (all []string) {
 		if names[why] == nil {
 			reasons = append(reasons, why)
 		}
-		names[why] = append(names[why], processName(c.MemberID, c.Process))
+		names[why] = append(names[why], ProcessName(c.MemberID, c.Process))
 	}
 	for _, why := range reasons {
 		if group := names[why]; len(group) == 1 {
@@ -344,7 +344,7 @@ func ofSeveral(clause string) string {
 
 // whyNot returns a fixed string and a clause that say why a candidate does not lead.
 func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
-	a := e.details.assignment
+	a := e.details.Assignment
 	switch unmet := e.leader != nil && a.Assigned != nil && a.Unmet != ""; {
 	case c.Obstacle != "":
 		return string(c.Obstacle), e.obstacleText(c)
@@ -354,13 +354,13 @@ func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
 		return string(a.Unmet), e.whyUnmet()
 	case unmet:
 		return string(registry.ObstacleAssigned), fmt.Sprintf("the scope is assigned to %s, which does not lead yet because %s",
-			processName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
+			ProcessName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
 	case e.leader == nil && (c.Ahead || c.Basis == ""):
 		return "next", "the election has not taken place yet"
 	case !c.Ahead:
 		return string(c.Basis), cmp.Or(bases[c.Basis].lost, "it ranks lower")
 	case e.contest.Stays != "":
-		return string(e.contest.Stays), describeObstacle(e.contest.Stays)
+		return string(e.contest.Stays), DescribeObstacle(e.contest.Stays)
 	}
 	return "incumbent", "a leader keeps its scope until it fails or is asked to hand over, although this candidate would win an election now"
 }
@@ -373,7 +373,7 @@ func (e *explanation) whyHeldBack(c registry.Candidate) string {
 	case ask != nil && ask.Preparing && e.status.Successor == c.Session:
 		return "it is still running Prepare for this scope, which Options.PrepareTimeout limits"
 	}
-	return describeObstacle(c.HeldBack)
+	return DescribeObstacle(c.HeldBack)
 }
 
 var obstacles = map[registry.Obstacle]string{
@@ -401,14 +401,14 @@ var obstacles = map[registry.Obstacle]string{
 	"assigned":        "a coordinator has assigned the scope",
 }
 
-// describeObstacle returns a clause in which "it" is the process that does not lead.
-func describeObstacle(o registry.Obstacle) string { return cmp.Or(obstacles[o], string(o)) }
+// DescribeObstacle returns a clause in which "it" is the process that does not lead.
+func DescribeObstacle(o registry.Obstacle) string { return cmp.Or(obstacles[o], string(o)) }
 
-func leaderName(t *core.Token) string { return processName(t.LeaderID, wire.TokenOf(*t).Process) }
+func leaderName(t *core.Token) string { return ProcessName(t.LeaderID, wire.TokenOf(*t).Process) }
 
-// processName returns MEMBER/PROCESS, or only the member if the process has the same name, as that of a node does,
+// ProcessName returns MEMBER/PROCESS, or only the member if the process has the same name, as that of a node does,
 // or none.
-func processName(member, process string) string {
+func ProcessName(member, process string) string {
 	if process == member || process == "" {
 		return member
 	}
