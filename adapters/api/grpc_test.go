@@ -252,7 +252,7 @@ func TestStoppedReaderIsCutOverGRPC(t *testing.T) {
 			ids[i] = fmt.Sprintf("filler/%d/%s", i, strings.Repeat("x", 60))
 		}
 		deadline := time.Now().Add(40 * time.Second)
-		for st.server.front.Streams(telemetry.APIGRPC) == 2 {
+		for st.server.front.Streams().Count(telemetry.APIGRPC) == 2 {
 			if time.Now().After(deadline) {
 				t.Fatal("a reader that stopped is still served")
 			}

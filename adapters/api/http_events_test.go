@@ -21,7 +21,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -332,7 +332,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 		one.close()
 		// The server learns of the end by itself.
-		poll.Until(t, "the slot of a reader that left is free", func() bool { return st.server.front.Streams(telemetry.APISSE) < 2 })
+		poll.Until(t, "the slot of a reader that left is free", func() bool { return st.server.front.Streams().Count(telemetry.APISSE) < 2 })
 		st.connect(http2, "", "")
 	})
 }
@@ -359,7 +359,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 				written += int64(2 * len(ids))
 				time.Sleep(500 * time.Millisecond)
 			}
-			return st.server.front.Streams(telemetry.APISSE) == 1
+			return st.server.front.Streams().Count(telemetry.APISSE) == 1
 		})
 		poll.Until(t, "the live reader has seen everything", func() bool { return seen.Load() == written })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 1`) {
@@ -387,11 +387,11 @@ func TestAReaderThatLeavesIsNotCut(t *testing.T) {
 			st.node.Retire(ids...)
 		}
 		r.close()
-		poll.Until(t, "the stream ends", func() bool { return st.server.front.Streams(telemetry.APISSE) == 0 })
+		poll.Until(t, "the stream ends", func() bool { return st.server.front.Streams().Count(telemetry.APISSE) == 0 })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 0`) {
 			t.Error("a reader that left is counted as cut")
 		}
-		if said := log.String(); !strings.Contains(said, service.ErrLeft.Error()) {
+		if said := log.String(); !strings.Contains(said, streams.ErrLeft.Error()) {
 			t.Errorf("the log says %s", said)
 		}
 	})

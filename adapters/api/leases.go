@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/legacy/leases"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/streams"
 )
 
 const (
@@ -68,7 +68,7 @@ func (s *Server) answerLease(w http.ResponseWriter, r *request) error {
 }
 
 func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
-	release, err := s.front.AdmitStream(r.Context(), service.APISSE) // first: a watch begins with a list of all Leases
+	release, err := s.front.AdmitStream(r.Context(), streams.APISSE) // first: a watch begins with a list of all Leases
 	if err != nil {
 		return err
 	}
@@ -81,15 +81,15 @@ func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
 		return err
 	}
 	w.Header().Set("X-Accel-Buffering", "no")
-	return s.front.Subscribe(r.Context(), &service.Subscriber{API: service.APISSE, Protocol: r.Proto}, func(ctx context.Context) error {
-		send := func(lines []byte) error { return s.write(w, lines) }
+	return s.front.Streams().Admit(r.Context(), &streams.Subscriber{API: streams.APISSE, Protocol: r.Proto}, func(ctx context.Context) error {
+		send := func(lines []byte) error { return s.writeAndFlush(w, lines) }
 		if err := send(nil); err != nil { // clients wait for the headers
 			return err
 		}
 		if err := watch.Run(ctx, s.o.Heartbeat, send); err != nil || ctx.Err() == nil {
 			return err
 		}
-		return service.Ended(ctx)
+		return streams.Ended(ctx)
 	})
 }
 
@@ -103,7 +103,7 @@ func (s *Server) watchLeaseScopes(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	return s.follow(w, r, &service.Subscriber{Resume: &watch.After}, watch.First, func(items []registry.StreamItem) ([]byte, error) {
+	return s.serveEvents(w, r, &streams.Subscriber{Resume: &watch.After}, watch.First, func(items []registry.StreamItem) ([]byte, error) {
 		if s.hasLeaseObjects(r.Context()) {
 			return nil, core.Refuse(core.CodeTooOld, "protocol 4 has become active; list the Leases again")
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/docs"
 	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -35,7 +36,7 @@ func (s *Server) alive(w http.ResponseWriter, _ *request) error {
 // ready tells that this node can vouch for its copy, or why not.
 func (s *Server) ready(w http.ResponseWriter, _ *request) error {
 	if s.front.Dismissed() {
-		return service.ErrClosing
+		return streams.ErrClosing
 	}
 	if err := stream.Doubt(s.o.Source); err != nil { // unlike read, it answers while the loop holds the registry
 		return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -31,7 +31,7 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := s.front.AdmitStream(r.Context(), service.APISSE)
+	release, err := s.front.AdmitStream(r.Context(), streams.APISSE)
 	if err != nil {
 		return err
 	}
@@ -43,10 +43,10 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 		first = append(fmt.Appendf(nil, "id: %s\n", resume), first...)
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set(wire.HeartbeatHeader, service.Milliseconds(s.o.Heartbeat))
+	w.Header().Set(wire.HeartbeatHeader, streams.Milliseconds(s.o.Heartbeat))
 	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
-	who := &service.Subscriber{Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
-	return s.follow(w, r, who, first, func(items []registry.StreamItem) ([]byte, error) { return sse(who, items) })
+	who := &streams.Subscriber{Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
+	return s.serveEvents(w, r, who, first, func(items []registry.StreamItem) ([]byte, error) { return encodeSSE(who, items) })
 }
 
 func resumeFrom(r *request) (*core.Cursor, error) {
@@ -61,8 +61,8 @@ func resumeFrom(r *request) (*core.Cursor, error) {
 	return &c, nil
 }
 
-// sse encodes events. Those within a snapshot have no id: a reader that leaves there resumes from before it.
-func sse(r *service.Subscriber, items []registry.StreamItem) (text []byte, err error) {
+// encodeSSE encodes events. Those within a snapshot have no id: a reader that leaves there resumes from before it.
+func encodeSSE(r *streams.Subscriber, items []registry.StreamItem) (text []byte, err error) {
 	if len(items) == 0 {
 		return []byte(": alive\n\n"), nil
 	}
@@ -79,25 +79,26 @@ func sse(r *service.Subscriber, items []registry.StreamItem) (text []byte, err e
 	return text, nil
 }
 
-// follow carries an admitted stream of events over HTTP. It ends at an error of encode, after the text that came with it.
-func (s *Server) follow(w http.ResponseWriter, r *request, who *service.Subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
-	who.API, who.Protocol = service.APISSE, r.Proto
+// serveEvents sends an admitted stream of events over HTTP. It ends at an error of encode, after the text that came with it.
+func (s *Server) serveEvents(w http.ResponseWriter, r *request, who *streams.Subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
+	who.API, who.Protocol = streams.APISSE, r.Proto
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
-	return s.front.Subscribe(r.Context(), who, func(ctx context.Context) error {
+	writeEvents := func(items []registry.StreamItem) error {
+		text, err := encode(items)
+		return cmp.Or(s.writeAndFlush(w, text), err)
+	}
+	return s.front.Streams().Admit(r.Context(), who, func(ctx context.Context) error {
 		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
-		if err := s.write(w, first); err != nil || r.Method == http.MethodHead {
+		if err := s.writeAndFlush(w, first); err != nil || r.Method == http.MethodHead {
 			return err
 		}
-		return s.front.Tell(ctx, who, func(items []registry.StreamItem) error {
-			text, err := encode(items)
-			return cmp.Or(s.write(w, text), err)
-		})
+		return s.front.Streams().SendEvents(ctx, who, writeEvents)
 	})
 }
 
-// write hands text to the reader, who is cut when that takes too long. Between
+// writeAndFlush hands text to the reader, who is cut when that takes too long. Between
 // writes there is no deadline: HTTP/2 would reset an idle stream by it.
-func (s *Server) write(w http.ResponseWriter, text []byte) error {
+func (s *Server) writeAndFlush(w http.ResponseWriter, text []byte) error {
 	conn, deadline := http.NewResponseController(w), time.Now().Add(s.o.WriteTimeout)
 	if err := conn.SetWriteDeadline(deadline); err != nil {
 		return fmt.Errorf("cannot stream on a connection without write deadlines: %w", err)
@@ -108,9 +109,9 @@ func (s *Server) write(w http.ResponseWriter, text []byte) error {
 	}
 	switch {
 	case err != nil && time.Now().Before(deadline):
-		return service.ErrLeft
+		return streams.ErrLeft
 	case err != nil:
-		return service.ErrCut
+		return streams.ErrCut
 	}
 	return conn.SetWriteDeadline(time.Time{})
 }

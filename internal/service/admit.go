@@ -43,18 +43,6 @@ func (s *Server) admitStream(ctx context.Context, api string) (release func(), e
 	return release, err
 }
 
-// whileValid returns a context for a stream. It ends when the caller's credential expires, or when a
-// reload takes away the caller's role. After any other reload, it calls reloaded unless that is nil.
-func whileValid(ctx context.Context, reloaded func()) (context.Context, context.CancelFunc) {
-	until := access.CallerFrom(ctx).Expires
-	ctx, stop := access.Follow(ctx, reloaded)
-	if until.IsZero() {
-		return ctx, stop
-	}
-	ctx, cancel := context.WithDeadlineCause(ctx, until, errExpired)
-	return ctx, func() { cancel(); stop() }
-}
-
 // member is the caller, who must be a member.
 func member(ctx context.Context) (access.Caller, error) {
 	c := access.CallerFrom(ctx)

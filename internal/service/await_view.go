@@ -6,6 +6,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -54,7 +55,7 @@ func (s *Server) awaitChange(waiting context.Context, r *controlpb.AwaitViewRequ
 		})
 		switch behind := revision < r.GetCursor(); {
 		case s.members.Err() != nil:
-			return false, ErrClosing
+			return false, streams.ErrClosing
 		case err != nil:
 			return false, err
 		case !behind && (changed || over):

@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/service/streams"
 )
 
 // Front is what adapters/api needs, beside the operations, to serve a [Server] over HTTP. As methods of the server,
@@ -27,8 +28,8 @@ func (f Front) Life() context.Context { return f.s.life }
 // Dismissed reports whether the server sends members to other nodes.
 func (f Front) Dismissed() bool { return f.s.members.Err() != nil }
 
-// Streams returns the number of open event streams of one API.
-func (f Front) Streams(api string) int { return f.s.readers[api].count() }
+// Streams returns the server of event streams.
+func (f Front) Streams() *streams.Server { return f.s.streams }
 
 // Queue returns the queue of bulk work.
 func (f Front) Queue() *bulk.Queue { return f.s.queue }
@@ -41,16 +42,6 @@ func (f Front) Admit(ctx context.Context, shown access.Evidence, open bool) (con
 // AdmitStream counts a stream as its caller's, until release.
 func (f Front) AdmitStream(ctx context.Context, api string) (release func(), err error) {
 	return f.s.admitStream(ctx, api)
-}
-
-// Subscribe reserves a slot for a subscriber while carry runs.
-func (f Front) Subscribe(ctx context.Context, r *Subscriber, carry func(context.Context) error) error {
-	return f.s.subscribe(ctx, r, carry)
-}
-
-// Tell sends a subscriber its events, and returns why that ended.
-func (f Front) Tell(ctx context.Context, r *Subscriber, send func([]registry.StreamItem) error) error {
-	return f.s.tell(ctx, r, send)
 }
 
 // Read calls use with the registry, or refuses because the node may be stale.

@@ -2,8 +2,6 @@ package service
 
 import (
 	"context"
-	"fmt"
-	"runtime/debug"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,7 +15,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/stream"
+	"github.com/omnirelay/leadership/internal/base/safely"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -30,7 +30,7 @@ func (s *Server) ServerOptions() []grpc.ServerOption {
 func (s *Server) Register(server *grpc.Server) {
 	closed, open := &door{server, s, false}, &door{server, s, true}
 	controlpb.RegisterLeadershipControlServiceServer(closed, s)
-	controlpb.RegisterLeadershipRouteServiceServer(closed, routeService{s: s})
+	controlpb.RegisterLeadershipRouteServiceServer(closed, s.streams)
 	for _, service := range Schema {
 		closed.RegisterService(service, s.o.Operations)
 	}
@@ -63,7 +63,7 @@ func (d *door) RegisterService(desc *grpc.ServiceDesc, impl any) {
 // admitted finds out who calls, and makes a status of every error.
 func (d *door) admitted(method string, handle func(impl any, c *calling) error) grpc.StreamHandler {
 	return func(impl any, stream grpc.ServerStream) error {
-		return d.api.statusOf(method, safely(func() error {
+		return d.api.statusOf(method, safely.Call(func() error {
 			ctx, err := d.api.admit(stream.Context(), evidence(stream.Context()), d.open)
 			if err != nil {
 				return err
@@ -93,7 +93,7 @@ func (d *door) unary(m grpc.MethodDesc) func(any, *calling) error {
 // receive reads the first message of a call.
 func (s *Server) receive(in grpc.ServerStream, request any) error {
 	select {
-	case err := <-beside(func() error { return in.RecvMsg(request) }):
+	case err := <-safely.Go(func() error { return in.RecvMsg(request) }):
 		return err
 	case <-time.After(s.o.RequestWithin): // the end of the call frees what still waits
 		return status.Errorf(codes.DeadlineExceeded, "the request did not arrive within %v", s.o.RequestWithin)
@@ -102,7 +102,7 @@ func (s *Server) receive(in grpc.ServerStream, request any) error {
 
 func (d *door) streaming(handler grpc.StreamHandler) func(any, *calling) error {
 	return func(impl any, c *calling) error {
-		release, err := d.api.admitStream(c.ctx, APIGRPC)
+		release, err := d.api.admitStream(c.ctx, streams.APIGRPC)
 		if err != nil {
 			return err
 		}
@@ -146,24 +146,6 @@ func evidence(ctx context.Context) (e access.Evidence) {
 		e.Authorization = md.Get("authorization")
 	}
 	return e
-}
-
-// safely turns a panic into an error, or one caller could end the node. The loop that keeps the registry runs on no
-// caller's goroutine, so none can leave it half changed.
-func safely(f func() error) (err error) {
-	defer func() {
-		if what := recover(); what != nil {
-			err = fmt.Errorf("panic: %v\n%s", what, debug.Stack())
-		}
-	}()
-	return f()
-}
-
-// beside runs f in a goroutine of its own.
-func beside(f func() error) <-chan error {
-	done := make(chan error, 1)
-	go func() { done <- safely(f) }()
-	return done
 }
 
 // WatchHealth keeps the health service true until ctx ends: a node serves while it

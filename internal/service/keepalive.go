@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/legacy/views"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -104,7 +105,7 @@ func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration
 		case <-again.C:
 			at.Send(core.MemberMessage{Keepalive: k})
 		case <-s.members.Done():
-			return ErrClosing
+			return streams.ErrClosing
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -1,20 +1,16 @@
 package service
 
-import "github.com/omnirelay/leadership/core"
-
-// The APIs that serve streams and requests, as the labels of metrics name them.
-const (
-	APISSE  = "sse"
-	APIGRPC = "grpc"
-	APIHTTP = "http" // all but streams
+import (
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/service/streams"
 )
+
+// APIHTTP labels the metrics of all HTTP requests but streams. Package streams has the other labels.
+const APIHTTP = "http"
 
 // Metrics is the part of telemetry.Metrics that the operations use. That package links Prometheus and gossip.
 type Metrics interface {
-	StreamOpened(api, protocol string) (closed func())
-	StreamRefused(api string)
-	StreamResynced(api string)
-	StreamCut(api string)
+	streams.Metrics
 	RequestRefused(api, reason string)
 	RollbackSeen(member string, led core.Claim, evidence string)
 }

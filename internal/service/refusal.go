@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) statusOf(method string, err error) error {
 	if OfContext(err) {
 		return status.FromContextError(err).Err()
 	}
-	r := s.refusalOf(APIGRPC, method, err)
+	r := s.refusalOf(streams.APIGRPC, method, err)
 	e := r.Problem
 	told := &wire.Refusal{Code: wire.GRPCCode(e), Text: e.Message, Reason: string(e.Code), Field: e.Field, After: r.After, Metadata: r.Elsewhere}
 	if e.Field != "" {

@@ -189,7 +189,9 @@ func TestRoutersShareEncodingsAndAnIdleOneDoesNotWait(t *testing.T) {
 			routers[i].connect(t)
 		}
 		synctest.Wait()
-		before, began := routeSource{n}.End(), time.Now()
+		var before core.Cursor
+		n.View(func(g *registry.Registry, _ replica.Status) { before = g.EndCursor() })
+		began := time.Now()
 		n.crash(a)
 		for _, r := range routers {
 			for r.expired < 5 && time.Since(began) == 0 {
@@ -200,8 +202,8 @@ func TestRoutersShareEncodingsAndAnIdleOneDoesNotWait(t *testing.T) {
 			t.Errorf("the routers did not all learn of five expiries at once")
 		}
 		n.reads.Store(0)
-		must(n.server.routes.Update("shard/*", before, before))
-		if must(n.server.routes.Snapshot("shard/*")); n.reads.Load() > 0 {
+		must(n.server.streams.Routes().Update("shard/*", before, before))
+		if must(n.server.streams.Routes().Snapshot("shard/*")); n.reads.Load() > 0 {
 			t.Errorf("another router would cause %d reads", n.reads.Load())
 		}
 		for i := range 1000 {

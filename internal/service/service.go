@@ -4,6 +4,9 @@
 // Every call is authenticated and rate-limited before its request is read. A call that changes the registry is then
 // checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy
 // of the registry, and those that grow with it wait in the queue of package bulk.
+//
+// Three packages below this one serve jobs and locks (jobs), explanations (explain), and events and routes (streams). Each
+// declares what it needs from the server as an interface.
 package service
 
 import (
@@ -29,8 +32,8 @@ import (
 	"github.com/omnirelay/leadership/internal/bulk"
 	"github.com/omnirelay/leadership/internal/load"
 	"github.com/omnirelay/leadership/internal/notify"
-	"github.com/omnirelay/leadership/internal/routefeed"
 	"github.com/omnirelay/leadership/internal/service/jobs"
+	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/internal/trust"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -152,18 +155,15 @@ type Server struct {
 	shares        *sessionShares
 	rollbacks     rollbacks
 	jobs          *jobs.Server
+	streams       *streams.Server
 
 	health    *health.Server
-	readers   map[string]*places                           // by API
-	encoded   [keptEncodings]atomic.Pointer[encodedRecord] // the latest events, by their number
-	weighing  chan struct{}                                // holds one while a copy of the registry is looked at
-	searching chan struct{}                                // holds one for each search of the stored audit trail
+	weighing  chan struct{} // holds one while a copy of the registry is looked at
+	searching chan struct{} // holds one for each search of the stored audit trail
 
 	queue   *bulk.Queue
 	meter   *load.Meter
 	changes *notify.Hub
-	routes  *routefeed.Feed
-	routers atomic.Int64 // open streams of routes
 }
 
 // New returns the API. [Server.Register] serves it.
@@ -182,15 +182,14 @@ func New(o Options) *Server {
 	core.DefaultTo[Metrics](&o.Metrics, uncounted{})
 	s := &Server{
 		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), searching: make(chan struct{}, maxSearches),
-		readers: map[string]*places{APISSE: newPlaces(), APIGRPC: newPlaces()},
 	}
-	s.queue, s.changes, s.routes = bulk.New(runtime.GOMAXPROCS(0)), notify.New(o.Source), routefeed.NewFeed(routeSource{o.Source})
+	s.queue, s.changes = bulk.New(runtime.GOMAXPROCS(0)), notify.New(o.Source)
 	s.meter = s.newMeter()
 	core.DefaultTo[Operations](&s.o.Operations, s)
 	s.shares, s.rollbacks.reported = &sessionShares{}, map[string]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.members, s.dismiss = context.WithCancel(s.life)
-	s.jobs = s.newJobs()
+	s.jobs, s.streams = s.newJobs(), s.newStreams()
 	s.setHealth()
 	return s
 }

@@ -1,4 +1,4 @@
-package service
+package streams
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/safely"
 	"github.com/omnirelay/leadership/internal/bulk"
 	"github.com/omnirelay/leadership/internal/routefeed"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -36,18 +37,12 @@ const (
 	overloadedPaces = 8
 )
 
-// routeService serves FollowRoutes. As a method of the server, that would become public.
-type routeService struct {
-	controlpb.UnimplementedLeadershipRouteServiceServer
-	s *Server
-}
-
 type routeStream = grpc.BidiStreamingServer[controlpb.FollowRoutesRequest, controlpb.RouteBatch]
 
 // FollowRoutes streams the latest leaders until the router leaves, or this node stops or may be stale.
-func (service routeService) FollowRoutes(out routeStream) error {
-	s, asked := service.s, &controlpb.FollowRoutesRequest{}
-	switch err := s.receive(out, asked); {
+func (s *Server) FollowRoutes(out routeStream) error {
+	asked := &controlpb.FollowRoutesRequest{}
+	switch err := s.node.Receive(out, asked); {
 	case errors.Is(err, io.EOF):
 		return core.Invalid("scope", "the stream ended without a request; send one that names the scopes")
 	case err != nil:
@@ -59,16 +54,16 @@ func (service routeService) FollowRoutes(out routeStream) error {
 	if asked.FromRevision > 0 {
 		who.Resume = &core.Cursor{Revision: asked.FromRevision, Ordinal: asked.FromOrdinal}
 	}
-	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
-		if err := out.SendHeader(s.ownAddresses()); err != nil {
+	return s.Admit(out.Context(), who, func(ctx context.Context) error {
+		if err := out.SendHeader(s.AddressesHeader()); err != nil {
 			return err
 		}
 		s.routers.Add(1)
 		defer s.routers.Add(-1)
-		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
+		return WithWriteTimeout(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
 			r := &router{s: s, pattern: asked.Scope, send: send, unconfirmed: make(chan struct{}, maxUnconfirmed), confirmed: make(chan struct{}, 1),
 				beat: time.NewTimer(routefeed.Heartbeat)}
-			r.failed = beside(func() error { return r.receive(out) })
+			r.failed = safely.Go(func() error { return r.receive(out) })
 			defer bulk.Release(ctx)
 			return r.run(ctx, who.Resume, asked.SnapshotAfter)
 		})
@@ -146,7 +141,7 @@ func (r *router) end() core.Cursor { return routeSource{r.s.o.Source}.End() }
 // catchUp waits until this node has everything that another node can have sent.
 func (r *router) catchUp(ctx context.Context) error {
 	done := make(chan struct{})
-	result := beside(func() error { defer close(done); return r.s.prepareRead(ctx, "", true) })
+	result := safely.Go(func() error { defer close(done); return r.s.node.CatchUp(ctx) })
 	if err := r.await(ctx, done); err != nil {
 		return err
 	}
@@ -171,7 +166,7 @@ func (r *router) sendSnapshot(ctx context.Context, after string) (at core.Cursor
 
 // sendUpdates follows the registry from a cursor. It returns nil if the router needs a new snapshot.
 func (r *router) sendUpdates(ctx context.Context, at core.Cursor, completesSnapshot bool) error {
-	topic := r.s.changes.Watch(r.pattern)
+	topic := r.s.o.Changes.Watch(r.pattern)
 	defer topic.Close()
 	for ; ; completesSnapshot = false {
 		if err := r.awaitRoom(ctx); err != nil {
@@ -296,7 +291,7 @@ func untilMultiple(d time.Duration) time.Duration {
 }
 
 // routeSource is a [routefeed.Source].
-type routeSource struct{ Source }
+type routeSource struct{ stream.Source }
 
 func (s routeSource) End() (end core.Cursor) {
 	s.View(func(g *registry.Registry, _ replica.Status) { end = g.EndCursor() })
@@ -309,4 +304,9 @@ func (s routeSource) Records(after core.Cursor) (records []*core.Record, end cor
 		records, end = slices.Clone(records), g.EndCursor()
 	})
 	return records, end, ok
+}
+
+func (s *Server) overloaded() (is bool) {
+	s.o.Source.View(func(_ *registry.Registry, status replica.Status) { is = status.Overloaded })
+	return is
 }

@@ -1,8 +1,7 @@
-package service
+package streams
 
 import (
 	"sync"
-	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/stream"
@@ -19,22 +18,15 @@ func (s *Server) takePlace(caller access.Caller, r *Subscriber) error {
 	switch err := stream.Doubt(s.o.Source); {
 	case err != nil && !r.Patient:
 		return err
-	case s.life.Err() != nil:
+	case s.o.Life.Err() != nil:
 		return ErrClosing
 	}
-	q := s.quotas()
-	q.EventStreams = min(q.EventStreams, s.o.MaxStreams)
-	q.SpareEventStreams = min(q.SpareEventStreams, s.o.MaxStreams-q.EventStreams)
-	open, ok := s.readers[r.API].take(caller.Key, q)
+	open, ok := s.readers[r.API].take(caller.Key, s.node.Quotas())
 	if ok {
 		return nil
 	}
 	s.o.Metrics.StreamRefused(r.API)
-	s.o.Gate.Limiter.Refused("streams.max", caller)
-	if s.o.Cluster == core.DirectCluster {
-		return Later(core.CodeOverloaded, 5*time.Second, "this process already has %d open streams, the limit of direct mode; close unused watches and sets of shards", open)
-	}
-	return Later(core.CodeOverloaded, 5*time.Second, "this node already has %d open streams (streams.max); connect to another node, or retry", open)
+	return s.node.RefuseAtLimit(caller, open)
 }
 
 // places counts the event streams of one API.

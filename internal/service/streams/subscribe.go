@@ -1,4 +1,4 @@
-package service
+package streams
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/cork"
 	"github.com/omnirelay/leadership/internal/bulk"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -36,23 +35,28 @@ func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.Ser
 		}
 		header.Set(wire.HeartbeatHeader, Milliseconds(who.keepalive))
 	}
-	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
-		if err := out.SendHeader(metadata.Join(header, s.ownAddresses())); err != nil { // the first event may be long in coming
+	return s.Admit(out.Context(), who, func(ctx context.Context) error {
+		if err := out.SendHeader(metadata.Join(header, s.AddressesHeader())); err != nil { // the first event may be long in coming
 			return err
 		}
-		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
-			return s.tell(ctx, who, func(items []registry.StreamItem) error {
-				if len(items) == 0 && who.keepalive > 0 {
-					return send([]any{wire.Heartbeat()})
-				}
-				batch := make([]any, len(items))
-				for i, item := range items {
-					batch[i] = s.encodeEvent(who, item)
-				}
-				bulk.Release(ctx)
-				return send(batch)
-			})
+		return WithWriteTimeout(ctx, out, s.o.WriteTimeout, func(ctx context.Context, sendMessages func([]any) error) error {
+			return s.sendEventMessages(ctx, who, sendMessages)
 		})
+	})
+}
+
+// sendEventMessages sends a subscriber's events and heartbeats as gRPC messages.
+func (s *Server) sendEventMessages(ctx context.Context, who *Subscriber, sendMessages func([]any) error) error {
+	return s.SendEvents(ctx, who, func(items []registry.StreamItem) error {
+		if len(items) == 0 && who.keepalive > 0 {
+			return sendMessages([]any{wire.Heartbeat()})
+		}
+		batch := make([]any, len(items))
+		for i, item := range items {
+			batch[i] = s.encodeEvent(who, item)
+		}
+		bulk.Release(ctx)
+		return sendMessages(batch)
 	})
 }
 
@@ -81,33 +85,4 @@ func (s *Server) encodeEvent(to *Subscriber, item registry.StreamItem) any {
 	}
 	kept.Store(&encodedRecord{item.Record, data})
 	return mem.SliceBuffer(data)
-}
-
-// sending runs f, which sends on a stream, and returns errCut when a batch takes too long. A send of grpc has no
-// deadline: it waits for a reader that stopped until the handler returns. The caller must end ctx then.
-func sending[M any](ctx context.Context, out grpc.ServerStream, within time.Duration, f func(ctx context.Context, send func([]M) error) error) error {
-	late := time.NewTimer(within)
-	late.Stop()
-	send := func(batch []M) error {
-		late.Reset(within)
-		defer late.Stop()
-		cork.Batch(ctx, len(batch))
-		for _, m := range batch {
-			if ctx.Err() != nil {
-				return Ended(ctx)
-			}
-			if err := out.SendMsg(m); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	select {
-	case err := <-beside(func() error { return f(ctx, send) }):
-		return err
-	case <-late.C:
-		return ErrCut
-	case <-ctx.Done():
-		return Ended(ctx)
-	}
 }

@@ -1,4 +1,4 @@
-package service
+package streams
 
 import (
 	"cmp"
@@ -18,15 +18,6 @@ import (
 	"github.com/omnirelay/leadership/wire"
 )
 
-// Why a stream ends.
-var (
-	ErrLeft    = fmt.Errorf("the client disconnected: %w", context.Canceled)
-	ErrCut     = errors.New("cut")
-	ErrClosing = &core.Error{Code: core.CodeUnavailable, Message: "this node is shutting down; use another node"}
-	errExpired = &access.Denied{Unauthenticated: true, Want: "a valid credential", Have: "an expired credential",
-		Message: "the credential of this stream has expired; reconnect with a new one"}
-)
-
 // Subscriber is who reads a stream of events.
 type Subscriber struct {
 	API      string // as metrics name it
@@ -38,12 +29,12 @@ type Subscriber struct {
 	keepalive time.Duration
 	// A patient one is admitted by a node that cannot vouch for its copy yet, and hears nothing until it can.
 	Patient bool
-	begun   bool // it was told an event
+	begun   bool // an event was sent to it
 }
 
-// subscribe gives a subscriber a place for as long as carry runs. The context of carry also ends with the
-// credential, and with EndStreams.
-func (s *Server) subscribe(ctx context.Context, r *Subscriber, carry func(context.Context) error) error {
+// Admit holds a slot for a subscriber while serve runs, or refuses the subscriber. The context of serve also ends with the
+// credential, and with [Options.Life].
+func (s *Server) Admit(ctx context.Context, r *Subscriber, serve func(context.Context) error) error {
 	if err := s.takePlace(access.CallerFrom(ctx), r); err != nil {
 		return err
 	}
@@ -51,11 +42,11 @@ func (s *Server) subscribe(ctx context.Context, r *Subscriber, carry func(contex
 	defer s.o.Metrics.StreamOpened(r.API, r.Protocol)()
 	logger := s.o.Logger.With("api", r.API, "protocol", r.Protocol, "caller", access.CallerFrom(ctx).Name, "scope", r.Scope)
 	logger.Info("stream opened", "resume", r.Resume)
-	ctx, cancel := whileValid(ctx, nil)
+	ctx, cancel := WhileValid(ctx, nil)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
-	defer context.AfterFunc(s.life, func() { end(ErrClosing) })()
-	err := carry(ctx)
+	defer context.AfterFunc(s.o.Life, func() { end(ErrClosing) })()
+	err := serve(ctx)
 	if errors.Is(err, ErrCut) {
 		s.o.Metrics.StreamCut(r.API)
 		err = fmt.Errorf("stream closed: client read nothing for %v; reconnect with the last cursor: %w", s.o.WriteTimeout, context.DeadlineExceeded)
@@ -64,8 +55,9 @@ func (s *Server) subscribe(ctx context.Context, r *Subscriber, carry func(contex
 	return err
 }
 
-// tell sends a subscriber its events, and says why that ended. send must call [bulk.Release] before it writes.
-func (s *Server) tell(ctx context.Context, r *Subscriber, send func([]registry.StreamItem) error) error {
+// SendEvents passes a subscriber's events to sendBatch, and returns why the stream ended. An empty batch is a heartbeat.
+// sendBatch must call [bulk.Release] before it writes.
+func (s *Server) SendEvents(ctx context.Context, r *Subscriber, sendBatch func([]registry.StreamItem) error) error {
 	sub := registry.NewSubscription(registry.Filter{Scope: r.Scope}, r.Resume)
 	if r.Renewals {
 		sub.WithRenewals()
@@ -73,21 +65,24 @@ func (s *Server) tell(ctx context.Context, r *Subscriber, send func([]registry.S
 	live, end := context.WithCancel(ctx)
 	defer end()
 	var failed error // of a heartbeat that was sent from the queue
-	source := &queuedSource{Source: s.o.Source, ctx: ctx, sub: sub, topic: s.changes.Watch(r.Scope), acquire: func() bool {
+	sendHeartbeat := func() error { failed = sendBatch(nil); return failed }
+	acquireSeat := func() bool {
 		interval := min(cmp.Or(r.keepalive, s.o.Heartbeat), s.o.Heartbeat)
-		if bulk.AcquireForStream(ctx, bulk.Events, interval, func() error { failed = send(nil); return failed }) != nil {
+		if bulk.AcquireForStream(ctx, bulk.Events, interval, sendHeartbeat) != nil {
 			end()
 		}
 		return live.Err() == nil
-	}}
+	}
+	source := &queuedSource{Source: s.o.Source, ctx: ctx, sub: sub, topic: s.o.Changes.Watch(r.Scope), acquire: acquireSeat}
 	defer source.topic.Close()
 	defer bulk.Release(ctx)
-	err := stream.TellWithKeepalive(live, source, nil, sub, s.o.Heartbeat, r.keepalive, func(items []registry.StreamItem) error {
+	countAndSendBatch := func(items []registry.StreamItem) error {
 		if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
 			s.o.Metrics.StreamResynced(r.API)
 		}
-		return send(items)
-	})
+		return sendBatch(items)
+	}
+	err := stream.TellWithKeepalive(live, source, nil, sub, s.o.Heartbeat, r.keepalive, countAndSendBatch)
 	if err := cmp.Or(failed, err); err != nil {
 		return err
 	}
@@ -104,16 +99,4 @@ func (r *Subscriber) Event(item registry.StreamItem) wire.Event {
 		e.Transport, r.begun = r.Protocol, true
 	}
 	return e
-}
-
-// Ended says why a stream's context is over.
-func Ended(ctx context.Context) error {
-	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, context.Canceled):
-		return ErrLeft
-	case errors.Is(cause, context.DeadlineExceeded), errors.As(cause, new(*core.Error)):
-		return cause
-	default: // of its connection
-		return fmt.Errorf("%w: %w", ErrLeft, cause)
-	}
 }

@@ -1,4 +1,4 @@
-package service
+package streams
 
 import (
 	"strings"
@@ -10,8 +10,8 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// ownAddresses returns the header [transport.AddressesHeader]. An address that several nodes announce is a load balancer's.
-func (s *Server) ownAddresses() metadata.MD {
+// AddressesHeader returns the header [transport.AddressesHeader]. An address that several nodes announce is a load balancer's.
+func (s *Server) AddressesHeader() metadata.MD {
 	nodes := map[string]int{}
 	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 		for _, n := range g.NodeTable() {
