@@ -6,6 +6,7 @@ import { masked } from './secrets.js'
 
 /** The content of a cluster file, with absolute paths. */
 export interface Cluster {
+  path?: string
   endpoints: readonly string[]
   ca?: string | undefined
   cert?: string | undefined
@@ -64,6 +65,7 @@ function parse(text: string, file: string): Cluster {
     ? `the cluster file ${file} has a credential only for reading; add clients.member to lead a scope or run a job`
     : `no credential found in the cluster file ${file}; add clients.member, or clients.read for reading`
   return {
+    path: file,
     endpoints: nodes.flatMap(node => node.http ? [node.http] : []),
     ca: beside(ca),
     cert: beside(client?.cert),

@@ -82,8 +82,11 @@ export class Settings {
       this.log('a cluster has only one registry, so LEADERSHIP_REGISTRY is ignored; give each tenant its own scopes')
     }
     this.tokenFile = tokenFile
-    if (tokenFile) this.#options = { ...options, bearer: tokenFrom(tokenFile), member: options.member ?? '' }
-    this.#credentials = this.#readCredentials()
+    if (tokenFile) {
+      const token = namingOrigin(hasOwn ? undefined : cluster.path, () => tokenFrom(tokenFile))
+      this.#options = { ...options, bearer: token, member: options.member ?? '' }
+    }
+    this.#credentials = namingOrigin(hasOwn && options.ca ? undefined : cluster.path, () => this.#readCredentials())
     for (const url of this.urls) prefetch(url.hostname)
   }
 
@@ -136,6 +139,16 @@ export class Settings {
     const { member, bearer, labels, address, weight } = this.#options
     const memberId = this.store?.member ?? member ?? (bearer ? memberOfToken(await this.bearer()) : this.#credentials?.member) ?? ''
     return { memberId, process: this.process, labels: { ...labels, ...this.#witnessed && exitLabel }, address, weight }
+  }
+}
+
+// Adds to an error the cluster file, if any, that names the files. The error keeps its class and its code.
+function namingOrigin<T>(clusterFile: string | undefined, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    if (clusterFile && error instanceof Error) error.message += `; check the paths in the cluster file ${clusterFile}`
+    throw error
   }
 }
 

@@ -46,6 +46,16 @@ export default function () {
     await assert.rejects(runner(options), /ENOENT/)
   })
 
+  it('names the cluster file that points to a missing file', async () => {
+    const path = join(temporary(), 'cluster.json'), whole = JSON.parse(fileFor('ann')), own = whole.clients.member
+    const entries = [{ ...own, cert: 'absent' }, { ...own, key: 'absent' }, { tokenFile: 'absent' }]
+    for (const change of [{ ca: 'absent' }, ...entries.flatMap(entry => [{ clients: { member: entry } }, { clients: { read: entry } }])]) {
+      writeFileSync(path, JSON.stringify({ ...whole, ...change }))
+      await assert.rejects(leader('settings/none', { cluster: path }), /absent.*the cluster file .*cluster\.json$/)
+    }
+    await assert.rejects(runner({ cluster: path, ca: cluster.ca, cert: 'absent', key: 'absent' }), /absent'$/)
+  })
+
   it('follows a link that is swapped as in Kubernetes', async () => {
     const dir = temporary()
     symlinkSync('..data/cluster.json', join(dir, 'cluster.json'))

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 from typing import Unpack
 from unittest import mock
@@ -49,6 +50,18 @@ class SettingsTest(ClusterCase):
         self.assertRaisesRegex(ValueError, "must be JSON", self.runner, cluster=path)
         path.unlink()
         self.assertRaises(FileNotFoundError, self.runner, cluster=path)
+
+    def test_an_error_names_the_cluster_file_that_points_to_a_missing_file(self) -> None:
+        path, whole = self.dir / "cluster.json", json.loads(self.file_for("ann", self.tls))
+        own = whole["clients"]["member"]
+        entries = {**own, "cert": "absent"}, {**own, "key": "absent"}, {"tokenFile": "absent"}
+        for change in {"ca": "absent"}, *({"clients": {role: entry}} for role in ("member", "read") for entry in entries):
+            path.write_text(json.dumps(whole | change))
+            with self.subTest(change), self.assertRaisesRegex(OSError, f"absent.*the cluster file {re.escape(str(path))}"):
+                leadership.leader(self.scope, cluster=path)
+        with self.assertRaises(OSError) as caught:
+            self.runner(cluster=path, ca=whole["ca"], cert="absent", cert_key="absent")
+        self.assertNotIn("cluster file", str(caught.exception))
 
     def test_a_rewritten_certificate(self) -> None:
         for name in "ann", "bob":

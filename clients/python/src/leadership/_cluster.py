@@ -37,12 +37,16 @@ class Cluster:
                 raise ValueError("both bearer and token_file are set; pass only one of them")
             self._bearer, found = _TokenFile(token_file), {**found, "cert": None, "key": None}
         elif "token_file" in found and not (self._bearer or "cert" in options):
-            self._bearer = _TokenFile(found["token_file"])
+            try:
+                self._bearer = _TokenFile(found["token_file"])
+            except (OSError, ValueError) as error:
+                raise type(error)(f"{error}{_origin_of(found, 'token_file')}") from None
         self.contact = Contact()
         self.accepted = False  # a node has accepted the credential
         self._ca: Path | None = options.get("ca") or found.get("ca")
         self._cert: Path | None = options.get("cert") or found.get("cert")
         self._key: Path | None = options.get("cert_key") if "cert" in options else found.get("key")
+        self._origin = _origin_of(found, *(name for name in ("ca", "cert") if not options.get(name)))
         self.witness: str | None = found.get("witness")
         if not (self._cert or self._bearer):
             raise ValueError(_lack_of(found))
@@ -94,7 +98,8 @@ class Cluster:
             if self._cert:
                 context.load_cert_chain(self._cert, self._key, password="")  # never prompt on the terminal
         except OSError as error:
-            raise OSError(f"cannot load the CA {self._ca}, certificate {self._cert} or key {self._key}: {error}") from None
+            files = f"the CA {self._ca}, certificate {self._cert} or key {self._key}"
+            raise OSError(f"cannot load {files}: {error}{self._origin}") from None
         return context
 
     def token(self) -> str:
@@ -140,6 +145,11 @@ class _TokenFile:
         if not re.fullmatch(r"[!-~]+", token):
             raise ValueError(f"the token file {self.path} is empty, or contains more than the token")
         return token
+
+
+def _origin_of(found: Json, *names: str) -> str:
+    """Return what to append to an error about these files, if the cluster file names any of them."""
+    return f"; check the paths in the cluster file {found['path']}" if any(map(found.get, names)) else ""
 
 
 def _lack_of(found: Json) -> str:
