@@ -1,5 +1,5 @@
 import { Campaign } from './campaign.js'
-import { GaveUp, Refused, Unavailable } from './errors.js'
+import { GaveUp, Unavailable } from './errors.js'
 import { Job, type JobResult } from './job.js'
 import { readLeader, type Leader } from './leaders.js'
 import { leaseOf, type JobLease, type Work } from './lease.js'
@@ -44,7 +44,7 @@ export class Client {
     checkWork(work)
     const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
     if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
-    await closable(options.signal, signal => new Campaign(this.#asMember(), stands, work).run(signal))
+    await closable(options.signal, signal => new Campaign(this.#settings, stands, work).run(signal))
   }
 
   /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
@@ -52,7 +52,7 @@ export class Client {
     checkNames('client.lead', options, lockNames)
     checkServiceTtl(this.#settings.store)
     checkWork(work)
-    return new Turn(this.#asMember(), scope, options).take(({ leadership }) => perform(work, leaseOf(leadership).lease, this.#settings.log))
+    return new Turn(this.#settings, scope, options).take(({ leadership }) => perform(work, leaseOf(leadership).lease, this.#settings.log))
   }
 
   /**
@@ -65,14 +65,14 @@ export class Client {
     checkNames('client.once', options, jobNames)
     if (typeof key !== 'string' || !key) throw new TypeError('the key must be a string that names the piece of work, such as v42')
     checkWork(work)
-    return new Job(this.#asMember(), scope, { key }, options).run(work)
+    return new Job(this.#settings, scope, { key }, options).run(work)
   }
 
   /** Like {@link once}, with the start of the current period as the key. A period is milliseconds, or like `15m`, `1d`, `1w` or `1mo`. */
   async oncePer<T>(scope: OneScope, period: number | string, work: Work<T, JobLease>, options: PeriodOptions = {}): Promise<JobResult<T>> {
     checkNames('client.oncePer', options, periodNames)
     checkWork(work)
-    return new Job(this.#asMember(), scope, periodAt(Date.now(), period, options.timeZone), options).run(work)
+    return new Job(this.#settings, scope, periodAt(Date.now(), period, options.timeZone), options).run(work)
   }
 
   /** Resolves to the current leader of a scope, or to undefined if it has none. */
@@ -97,10 +97,5 @@ export class Client {
   watch(pattern = '', options: ReadOptions = {}): AsyncGenerator<LeadershipEvent, void> {
     checkNames('client.watch', options, readNames)
     return events(this.#settings, pattern, options.signal)
-  }
-
-  #asMember(): Settings {
-    if (this.#settings.lack && !this.#settings.mayLead) throw new Refused('denied', this.#settings.lack)
-    return this.#settings
   }
 }

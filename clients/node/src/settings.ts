@@ -41,7 +41,7 @@ export class Settings {
   /** It is equal for clients that can share their sessions and connections. */
   readonly key: string
   readonly tokenFile: string | undefined
-  /** Why the cluster file lets this client only read, if so. The nodes may allow that without a credential. */
+  /** What the cluster file lacks, if anything. It only explains a refusal, because a grant can make any credential a member's. */
   readonly lack: string | undefined
   /** Whether a node has accepted the credential. */
   accepted = false
@@ -122,11 +122,6 @@ export class Settings {
   async bearer(): Promise<string | undefined> {
     const { bearer } = this.#options
     return (typeof bearer === 'function' ? await bearer() : bearer)?.trim() // a token from a file may end with a newline
-  }
-
-  /** Whether the credential can be a member's. One under clients.read may be, and only the nodes can judge a token. */
-  get mayLead(): boolean {
-    return !this.lack || this.tokenFile !== undefined || this.#credentials?.member !== undefined
   }
 
   /** Whether a refused token was valid before, and may yet be replaced. */

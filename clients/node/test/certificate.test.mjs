@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
-import { lead, leader, once, watch } from '@omnirelay/leadership'
+import { lead, leader, once, run, watch } from '@omnirelay/leadership'
 import { api, cluster } from './cluster.mjs'
 import { start, until } from './support.mjs'
 
@@ -12,7 +12,10 @@ export default function () {
     const whole = JSON.parse(readFileSync(join(directory, 'cluster.json')))
     writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: { read: whole.clients.read } }))
     await lead('read/lock', async lease => assert.equal((await leader('read/lock', options)).fence, lease.fence), { ttl: 60_000 })
-    await assert.rejects(once('read/job', 'key', () => {}, options), /reader.json has a credential only for reading/)
+    const refusedByNode = /only members.*; the cluster file .*reader.json has a credential only for reading/ // only nodes know the grants
+    await assert.rejects(once('read/job', 'key', () => {}, options), refusedByNode)
+    await assert.rejects(lead('read/lock', () => {}, options), refusedByNode)
+    await assert.rejects(run('read/service', () => {}, options), refusedByNode)
     await assert.rejects(leader('read/lock', { ...options, bearer: 'wrong' }), { code: 'unauthenticated' })
     writeFileSync(options.cluster, JSON.stringify({ ...whole, clients: { read: whole.clients.member } }))
     assert.ok((await once('read/job', 'key', () => {}, options)).ran, "a member's certificate leads under either name, as in 0.8")
