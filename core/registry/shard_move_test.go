@@ -61,6 +61,22 @@ func TestOnlyTheNewestLoadsBeyondAShareMove(t *testing.T) {
 	}
 }
 
+func TestAWorkerForOneShardMakesNoOtherLoadSurplus(t *testing.T) {
+	s := newScript(t, "open ctl stands=global", "declare global-control", "declare "+shardID(0)+" labels=tier:gold")
+	for i := range 23 {
+		s.ok("declare " + shardID(i+1))
+	}
+	s.workers("a", "")
+	s.pass(5 * time.Second)
+	s.ok("opened 2 " + shardID(0) + " 2")
+	s.workers("b", "")
+	s.ok(fmt.Sprint("stand ", s.do("open w process=c weight=10").Session, " labels=tier:gold"))
+	scopes, _ := s.g.examine(0, 25, s.g.rebalances)
+	if got := len(s.g.surplusLoads(scopes, s.g.rebalances)); got != 11 {
+		t.Errorf("%d of 23 loads are surplus, although only two workers can share them", got)
+	}
+}
+
 // Workers restart, and open their shards at random times, so that most plans have moves that must wait.
 func TestNoMoveStartsThatMakesSharesLessEven(t *testing.T) {
 	for seed := range uint64(6) {

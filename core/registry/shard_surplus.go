@@ -26,28 +26,30 @@ func (g *Registry) surplusLoads(scopes []*scope, free func(*scope) bool) []*scop
 	if len(g.opening) == 0 || !g.follows(surplusLoadsMove) {
 		return nil
 	}
-	left, all, r := loads{}, 0, &roster{}
+	most, all, r := loads{}, 0, &roster{}
 	for _, sc := range scopes {
-		if _, known := left[sc.shareKey()]; !known && g.pooled(sc) {
-			left[sc.shareKey()] = g.surplus(sc, r)
-			all += left[sc.shareKey()]
+		if _, known := most[sc.shareKey()]; !known && g.pooled(sc) {
+			most[sc.shareKey()] = g.surplus(sc, r)
+			all += most[sc.shareKey()]
 		}
 	}
 	if all == 0 {
 		return nil
 	}
 	var loading []*scope
-	for _, id := range core.SortedKeysWhere(g.opening, func(sc *scope) bool { return left[sc.shareKey()] > 0 }) {
+	taken := loads{}
+	for _, id := range core.SortedKeysWhere(g.opening, func(sc *scope) bool { return most[sc.shareKey()] > 0 }) {
 		if sc := g.opening[id]; sc.Ask != nil {
-			left[sc.shareKey()]--
+			taken[sc.shareKey()]++
 		} else if g.pooled(sc) && free(sc) {
 			loading = append(loading, sc)
 		}
 	}
 	slices.SortFunc(loading, func(a, b *scope) int { return cmp.Compare(b.Fence, a.Fence) })
 	return slices.DeleteFunc(loading, func(sc *scope) bool {
-		left[sc.shareKey()]--
-		return left[sc.shareKey()] < 0
+		key := sc.shareKey()
+		taken[key]++
+		return taken[key] > most[key] || taken[key] > g.surplus(sc, r) // a shard with fewer workers than its set's others has a larger share
 	})
 }
 
