@@ -18,11 +18,12 @@ type Prospect struct {
 func (g *Registry) Prospect(o *logpb.OpenSession, st *logpb.Stand) Prospect {
 	s := newSession(&logpb.Session{Id: g.state.NextSession, MemberId: o.MemberId, Process: o.Process, Labels: o.Labels})
 	p := Prospect{CordonedBy: g.cordonedBy(s), Selected: len(g.undeclared(st)) > 0, Rank: int64(st.Priority)}
+	p.ScopeCordoned = g.ScopeCordon(st.Selector.GetId()) != nil // also if it is not declared
 	if sc := g.scopes[st.Selector.GetId()]; sc != nil {
 		f := forecast{g: g}
 		merit := f.rate(candidate{session: s, merit: meritOf(s, st.Priority, sc)}, sc).merit &^ meritStable
 		p.Rank = int64(merit&meritWish) - int64(s.merit(0)&meritWish)
-		p.ScopeCordoned, p.Selected = sc.cordoned, hasAll(sc.Spec, traitsAsked(st.Selector))
+		p.Selected = hasAll(sc.Spec, traitsAsked(st.Selector))
 	}
 	return p
 }

@@ -20,6 +20,11 @@ func TestWhatACallerWaitsFor(t *testing.T) {
 		"scope's cordon": {func(d *database) { d.do("declare s"); d.do("cordon-scopes s") }, ScopeCordoned, true, true},
 		"own cordon":     {func(d *database) { d.do("cordon a") }, Cordoned, true, false},
 		"another kind":   {func(d *database) { d.do("declare s kind=other") }, Vacant, false, false},
+		"the cordon of a scope that is not declared": {func(d *database) {
+			d.do("declare s")
+			d.do("cordon-scopes s")
+			d.do("retire s")
+		}, ScopeCordoned, true, true},
 		"lost writes": {func(d *database) {
 			d.do("open b")
 			d.apply(&logpb.Command{RequestId: "jump", Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{Above: 100}}})
