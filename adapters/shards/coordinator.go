@@ -76,7 +76,7 @@ type Shard struct {
 	// Queued is true if the move to Worker has not begun, so that changing it wastes no work. Opening is then true too.
 	Queued bool
 	// FailedPrepares counts the assignments of the shard whose Prepare has failed or timed out. It is reset when the shard
-	// moves, and an hour after the last failure.
+	// moves, when the worker that failed last is gone, and an hour after that failure.
 	FailedPrepares int
 }
 
@@ -227,7 +227,7 @@ func (c *Coordinator) record(workers map[string]*worker, scopes map[string]*cont
 		h, scope := &c.shards[shard], scopes[c.set.Scope(shard)]
 		owner, s := scope.GetLeader(), describe(scope)
 		known := h.measure(shard, uint64(owner.GetFenceToken()), c.workers[owner.GetProcess()], workers[owner.GetProcess()])
-		h.follow(scope, s, now)
+		h.follow(scope, s, workers, now)
 		s.Load, s.Opening, s.FailedPrepares = h.load.value, s.Opening || !known, h.failedPrepares
 		l.Shards[shard] = s
 	}

@@ -25,6 +25,7 @@ type history struct {
 
 	failedPrepares  int
 	prepareFailedAt time.Time
+	prepareFailedBy string // the worker, which may have been the cause
 }
 
 // measure adds the work between two readings of the shard's owner. It reports whether that owner is known to have opened the shard,
@@ -46,7 +47,7 @@ func (h *history) measure(shard int, fence uint64, before, now *worker) (known b
 }
 
 // follow times the shard's loads, and counts its failed preparations. s is the result of [describe].
-func (h *history) follow(scope *controlpb.Scope, s Shard, now time.Time) {
+func (h *history) follow(scope *controlpb.Scope, s Shard, workers map[string]*worker, now time.Time) {
 	owner, unmet := scope.GetLeader(), scope.GetAssignment().GetReason()
 	elected, loader := uint64(owner.GetFenceToken()) != h.fence, ""
 	switch {
@@ -65,11 +66,11 @@ func (h *history) follow(scope *controlpb.Scope, s Shard, now time.Time) {
 	} else if h.unserved.IsZero() {
 		h.unserved = now
 	}
-	if elected || now.Sub(h.prepareFailedAt) > memory {
+	if elected || workers[h.prepareFailedBy] == nil || now.Sub(h.prepareFailedAt) > memory {
 		h.failedPrepares = 0
 	}
 	if unmet == "unprepared" && h.unmet != unmet {
-		h.failedPrepares, h.prepareFailedAt = h.failedPrepares+1, now
+		h.failedPrepares, h.prepareFailedAt, h.prepareFailedBy = h.failedPrepares+1, now, s.Assignee
 	}
 	h.fence, h.unmet = uint64(owner.GetFenceToken()), unmet
 }

@@ -76,6 +76,7 @@ const (
 	mute            // it never reports its load
 	overloaded      // it does not report in time while it owns more than half of the shards
 	broken          // it cannot open any shard
+	unprepared      // it cannot prepare for any shard
 )
 
 // work starts a worker, and returns its client.
@@ -83,6 +84,9 @@ func (s *loaded) work(name string, flaw flaw) *client.Client {
 	ctx := s.t.Context()
 	set := s.open(client.Options{MemberID: name, Process: name, Address: name + ":80", Prepare: func(ctx context.Context, _ client.Token) error {
 		s.prepared.Add(1)
+		if flaw == unprepared {
+			return errors.New("cannot prepare for the shard")
+		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(s.prepare):
@@ -220,6 +224,25 @@ func TestSlowHandoversAreAskedForOnce(t *testing.T) {
 		s.wantBalanced(c, "a", "b")
 		if prepared := int(s.prepared.Load()); moves == 0 || moves != prepared {
 			t.Errorf("%d moves were asked for, and %d prepared", moves, prepared)
+		}
+	})
+}
+
+// Balance neither exchanges a shard that could not be prepared nor returns it to its former owner. That must end with a bad release.
+func TestFailedPreparesAreForgottenWithTheirWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startLoaded(t, 0, 8)
+		s.work("a", sound)
+		c := s.coordinate("first")
+		s.balance(c, 3)
+		failed := func(s Shard) bool { return s.FailedPrepares > 0 }
+		bad := s.work("bad", unprepared)
+		if l, _ := s.balance(c, 10); !slices.ContainsFunc(l.Shards, failed) {
+			t.Fatalf("no failed Prepare is counted in %+v", l.Shards)
+		}
+		bad.Close()
+		if l, _ := s.balance(c, 3); slices.ContainsFunc(l.Shards, failed) {
+			t.Errorf("the worker has ended, but its failures still count in %+v", l.Shards)
 		}
 	})
 }
