@@ -180,6 +180,9 @@ func (p *printer) stamp(t *timestamppb.Timestamp) string {
 	return p.when(t.AsTime(), toTheSecond)
 }
 
+// stamp is a time for a sentence, in UTC.
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
 // some lists the first of many names.
 func some(names []string) string {
 	const shown = 10

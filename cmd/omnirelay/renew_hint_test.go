@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/tool/provision"
 )
 
 func TestTheRenewalHintNamesTheFileThatExists(t *testing.T) {
 	dir := t.TempDir()
-	a := &asker{cluster: &client.Cluster{CA: filepath.Join(dir, caCertFile)}}
+	a := &asker{cluster: &client.Cluster{CA: filepath.Join(dir, provision.CACertFile)}}
 	for _, file := range []string{"node-a.pem", "a.pem"} { // from cert issue node, and from init
 		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
 			t.Fatal(err)

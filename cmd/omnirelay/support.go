@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/tool/provision"
 	"github.com/omnirelay/leadership/internal/tool/support"
 )
 
@@ -163,7 +164,7 @@ func (s *supportCommand) addVerdict(b *support.Bundle, views []health.View) {
 	text = bytes.Buffer{}
 	for _, v := range views {
 		if v.Certificate != nil {
-			showCertificate(&text, cmp.Or(v.Name, v.Address), v.Certificate)
+			provision.ShowCertificate(&text, cmp.Or(v.Name, v.Address), v.Certificate)
 		}
 	}
 	if own := a.cluster.Clients[a.presented]; own != nil {
@@ -205,10 +206,7 @@ func (s *supportCommand) httpURL(v health.View, views []health.View) string {
 
 func describeCertificates(path string) ([]byte, error) {
 	var text bytes.Buffer
-	certs, err := readCertificates(path)
-	for _, cert := range certs {
-		showCertificate(&text, path, cert)
-	}
+	err := provision.Show(&text, path)
 	return text.Bytes(), err
 }
 

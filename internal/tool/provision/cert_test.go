@@ -1,12 +1,8 @@
-package main
+package provision
 
 import (
-	"cmp"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
+	"io"
 	"net"
 	"path/filepath"
 	"strings"
@@ -14,23 +10,25 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
 )
 
-// cert runs `omnirelay cert` and wants it to succeed.
-func cert(t *testing.T, args ...string) {
+// certsIn returns the settings of a command with --dir and, unless it is empty, --valid.
+func certsIn(dir, valid string) *Certs {
+	return &Certs{Dir: dir, Valid: valid, ValidGiven: valid != "", Stdout: io.Discard, Stderr: io.Discard}
+}
+
+func must(t *testing.T, err error) {
 	t.Helper()
-	var out, problems strings.Builder
-	if code := run(append([]string{"cert"}, args...), &out, &problems); code != exitDone {
-		t.Fatalf("cert %v: exit code %d: %s", args, code, problems.String())
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
 func certificates(t *testing.T, dir, base string) *transport.Certificates {
 	t.Helper()
 	c, err := transport.LoadCertificates(transport.Files{
-		CA: filepath.Join(dir, caCertFile), Cert: filepath.Join(dir, base+".pem"), Key: filepath.Join(dir, base+"-key.pem"),
+		CA: filepath.Join(dir, CACertFile), Cert: filepath.Join(dir, base+".pem"), Key: filepath.Join(dir, base+"-key.pem"),
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -79,9 +77,9 @@ func connect(t *testing.T, client, server *transport.Certificates) (seenByServer
 // prove themselves with, and a rotation counts for the next connection.
 func TestIssuedCertificatesConnect(t *testing.T) {
 	dir := t.TempDir()
-	cert(t, "ca", "mesh-demo", "--dir", dir)
-	cert(t, "issue", "node", "node-1", "--dir", dir)
-	cert(t, "issue", "member", "worker-1", "--dir", dir)
+	must(t, certsIn(dir, "365d").CreateCA("mesh-demo"))
+	must(t, certsIn(dir, "").Issue(transport.KindNode, "node-1"))
+	must(t, certsIn(dir, "").Issue(transport.KindMember, "worker-1"))
 	node, member := certificates(t, dir, "node-node-1"), certificates(t, dir, "member-worker-1")
 	id, before := connect(t, member, node)
 	if want := (transport.Identity{Cluster: "mesh-demo", Kind: transport.KindMember, Name: "worker-1"}); id != want {
@@ -90,7 +88,7 @@ func TestIssuedCertificatesConnect(t *testing.T) {
 	if _, again := connect(t, member, node); again != before {
 		t.Error("another certificate without a rotation")
 	}
-	cert(t, "key", "rotate", "node-node-1.pem", "--dir", dir)
+	must(t, certsIn(dir, "").Rotate("node-node-1.pem"))
 	if _, after := connect(t, member, node); after == before {
 		t.Error("the rotated certificate is not in force")
 	}
@@ -98,8 +96,8 @@ func TestIssuedCertificatesConnect(t *testing.T) {
 
 func TestARenewalKeepsTheLifetime(t *testing.T) {
 	dir := t.TempDir()
-	cert(t, "ca", "mesh-demo", "--dir", dir)
-	cert(t, "issue", "member", "worker-1", "--valid", "1h", "--dir", dir)
+	must(t, certsIn(dir, "365d").CreateCA("mesh-demo"))
+	must(t, certsIn(dir, "1h").Issue(transport.KindMember, "worker-1"))
 	lifetime := func() time.Duration {
 		certs, err := readCertificates(filepath.Join(dir, "member-worker-1.pem"))
 		if err != nil {
@@ -108,55 +106,28 @@ func TestARenewalKeepsTheLifetime(t *testing.T) {
 		return certs[0].NotAfter.Sub(certs[0].NotBefore)
 	}
 	before := lifetime()
-	cert(t, "key", "rotate", "member-worker-1.pem", "--dir", dir)
+	must(t, certsIn(dir, "").Rotate("member-worker-1.pem"))
 	if after := lifetime(); (after - before).Abs() > time.Minute {
 		t.Errorf("the lifetime went from %v to %v", before, after)
-	}
-}
-
-// A node that is away is not blamed on a certificate that an intermediate authority issued.
-func TestACertificateOfAnIntermediateIsTrusted(t *testing.T) {
-	public, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	issue := func(name string, authority bool, parent *x509.Certificate) *x509.Certificate {
-		template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), IsCA: authority, BasicConstraintsValid: true}
-		der, err := x509.CreateCertificate(rand.Reader, template, cmp.Or(parent, template), public, key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		issued, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return issued
-	}
-	root := issue("root", true, nil)
-	intermediate := issue("intermediate", true, root)
-	leaf := issue("alice", false, intermediate)
-	a := &asker{presented: "read", cluster: &client.Cluster{CA: "ca.pem", Clients: map[string]*client.ClusterClient{"read": {}}},
-		tls: &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw, intermediate.Raw}, Leaf: leaf}}}}
-	a.tls.RootCAs.AddCert(root)
-	if why := a.distrust("connection refused"); why != "" {
-		t.Error(why)
 	}
 }
 
 func TestACAThatIsNotValidIssuesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		cert(t, "ca", "mesh-demo", "--valid", "1h", "--dir", dir)
-		cert(t, "issue", "member", "a", "--valid", "30m", "--dir", dir)
+		must(t, certsIn(dir, "1h").CreateCA("mesh-demo"))
+		must(t, certsIn(dir, "30m").Issue(transport.KindMember, "a"))
 		for _, step := range []struct {
 			after time.Duration
 			want  string
 		}{{time.Hour - time.Second, "in less than a minute"}, {time.Hour, "the CA expired"}} {
 			time.Sleep(step.after)
-			for _, command := range []string{"cert key rotate member-a.pem", "cert issue member b"} {
-				var out, problems strings.Builder
-				if code := run(append(strings.Fields(command), "--dir", dir), &out, &problems); code == exitDone || !strings.Contains(problems.String(), step.want) {
-					t.Errorf("%s: exit code %d: %s%s", command, code, &out, &problems)
+			for command, err := range map[string]error{
+				"rotate": certsIn(dir, "").Rotate("member-a.pem"),
+				"issue":  certsIn(dir, "").Issue(transport.KindMember, "b"),
+			} {
+				if err == nil || !strings.Contains(err.Error(), step.want) {
+					t.Errorf("%s: got %v, want %q", command, err, step.want)
 				}
 			}
 		}

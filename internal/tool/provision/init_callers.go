@@ -1,4 +1,4 @@
-package main
+package provision
 
 import (
 	"cmp"
@@ -21,16 +21,16 @@ type initCaller struct {
 type initClients = map[string]*client.ClusterClient
 
 // callers returns the programs that --member and --sharded ask for.
-func (c *initCommand) callers() (all []initCaller, _ error) {
+func (c *Init) callers() (all []initCaller, _ error) {
 	member := func(id string) transport.Identity { return transport.Identity{Kind: transport.KindMember, Name: id} }
-	for _, id := range c.members {
+	for _, id := range c.Members {
 		if err := cmp.Or(core.CheckMemberID("--member", id), core.ParseScopeID(id)); err != nil {
 			return nil, fmt.Errorf("--member %q must be valid as a member id and as the first part of a scope id: %w", id, err)
 		}
 		all = append(all, initCaller{Identity: member(id), grant: fmt.Sprintf("%q", id+"/*")})
 	}
-	for _, name := range c.services() {
-		leads, shards := c.coordinatorScope(name), fmt.Sprintf("%q", "shard/"+name+"/*")
+	for _, name := range c.Services() {
+		leads, shards := c.CoordinatorScope(name), fmt.Sprintf("%q", "shard/"+name+"/*")
 		if err := cmp.Or(core.CheckMemberID("--sharded", name+"-coordinator"), core.ParseScopeID("shard/"+name+"/0000"), core.ParseScopeID(leads)); err != nil {
 			return nil, fmt.Errorf("--sharded %q must be valid at the start of a member id and as a part of a scope id: %w", name, err)
 		}
@@ -43,9 +43,9 @@ func (c *initCommand) callers() (all []initCaller, _ error) {
 	return all, nil
 }
 
-// services returns the distinct names of --sharded, in order.
-func (c *initCommand) services() (names []string) {
-	for _, name := range c.sharded {
+// Services returns the distinct names of --sharded, in order.
+func (c *Init) Services() (names []string) {
+	for _, name := range c.Sharded {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -53,19 +53,19 @@ func (c *initCommand) services() (names []string) {
 	return names
 }
 
-// coordinatorScope returns the scope that a service's coordinator leads. If services shared one, only one would be coordinated.
-func (c *initCommand) coordinatorScope(service string) string {
-	if service == c.services()[0] {
+// CoordinatorScope returns the scope that a service's coordinator leads. If services shared one, only one would be coordinated.
+func (c *Init) CoordinatorScope(service string) string {
+	if service == c.Services()[0] {
 		return core.GlobalControl
 	}
 	return service + "/coordinator"
 }
 
 // clusterFiles returns the certificates of each cluster file, by file name.
-func (c *initCommand) clusterFiles(callers []initCaller) map[string]initClients {
+func (c *Init) clusterFiles(callers []initCaller) map[string]initClients {
 	files := map[string]initClients{client.ClusterFile: {"admin": initPair("admin")}}
-	if len(c.members) > 0 {
-		files[client.ClusterFile]["member"] = initPair(c.members[0])
+	if len(c.Members) > 0 {
+		files[client.ClusterFile]["member"] = initPair(c.Members[0])
 	}
 	for _, caller := range callers {
 		name := caller.Name + ".json"

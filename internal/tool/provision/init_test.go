@@ -1,7 +1,6 @@
-package main
+package provision
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -15,17 +14,17 @@ import (
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
-func runInit(dir, args string) error {
-	cmd := newInitCommand()
-	cmd.SetArgs(append(strings.Fields(args), "--dir", dir))
-	cmd.SetOut(io.Discard)
-	cmd.SetErr(io.Discard)
-	return cmd.Execute()
+// runInit creates a cluster in dir. args has its name and its hosts.
+func runInit(dir, args string, c Init) error {
+	c.Dir, c.Valid = dir, "30d"
+	words := strings.Fields(args)
+	_, err := c.Create(words[0], words[1:])
+	return err
 }
 
 func TestInitCreatesFilesThatFitTogether(t *testing.T) {
 	dir := t.TempDir()
-	if err := runInit(dir, "demo a.example.com b=10.0.0.2 c=fd00::3 --member web --member mail --host lb.example.com"); err != nil {
+	if err := runInit(dir, "demo a.example.com b=10.0.0.2 c=fd00::3", Init{Members: []string{"web", "mail"}, Hosts: []string{"lb.example.com"}}); err != nil {
 		t.Fatal(err)
 	}
 	for id, host := range map[string]string{"a": "a.example.com", "b": "10.0.0.2", "c": "fd00::3"} {
@@ -49,7 +48,7 @@ func TestInitCreatesFilesThatFitTogether(t *testing.T) {
 
 func TestInitWritesAClusterFileForEachMember(t *testing.T) {
 	dir := t.TempDir()
-	if err := runInit(dir, "demo a --member billing --member backup --member cluster"); err != nil {
+	if err := runInit(dir, "demo a", Init{Members: []string{"billing", "backup", "cluster"}}); err != nil {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]string{"cluster": "billing", "billing": "billing", "backup": "backup", "member@cluster": "cluster"} {
@@ -66,7 +65,7 @@ func TestInitWritesAClusterFileForEachMember(t *testing.T) {
 
 func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
 	dir := t.TempDir()
-	if err := runInit(dir, "demo a --sharded orders --sharded search --sharded orders --sharded="); err != nil {
+	if err := runInit(dir, "demo a", Init{Sharded: []string{"orders", "search", "orders", ""}}); err != nil {
 		t.Fatal(err)
 	}
 	c, err := config.Load(filepath.Join(dir, "a.yaml"), nil)
@@ -100,34 +99,38 @@ func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
 }
 
 func TestInitCreatesNothingAfterAnError(t *testing.T) {
-	for args, want := range map[string]string{
-		"demo a:7411":                          `invalid host "a:7411"`,
-		"demo 10.0.0.1":                        "node-1=10.0.0.1",
-		"demo ../a=b":                          "invalid node id",
-		"demo a=h b=h":                         "host h is listed twice",
-		"demo a.east a.west":                   "the name a is used twice",
-		"demo a --member ca":                   "the name ca is used twice",
-		"demo a --member a/b":                  `--member "a/b"`,
-		"demo a --sharded a/b":                 `--sharded "a/b"`,
-		"demo a --sharded *":                   `--sharded "*"`,
-		"demo a --sharded o --member o-worker": "the name o-worker is used twice",
-		"demo a --host https://lb":             "--host: invalid host",
-		"demo a b c d e f g h i j":             "10 nodes are too many",
-		"Demo! a":                              "Demo!",
-		"demo a existing --member me":          "existing.yaml already exists",
+	for _, c := range []struct {
+		args  string
+		flags Init
+		want  string
+	}{
+		{"demo a:7411", Init{}, `invalid host "a:7411"`},
+		{"demo 10.0.0.1", Init{}, "node-1=10.0.0.1"},
+		{"demo ../a=b", Init{}, "invalid node id"},
+		{"demo a=h b=h", Init{}, "host h is listed twice"},
+		{"demo a.east a.west", Init{}, "the name a is used twice"},
+		{"demo a", Init{Members: []string{"ca"}}, "the name ca is used twice"},
+		{"demo a", Init{Members: []string{"a/b"}}, `--member "a/b"`},
+		{"demo a", Init{Sharded: []string{"a/b"}}, `--sharded "a/b"`},
+		{"demo a", Init{Sharded: []string{"*"}}, `--sharded "*"`},
+		{"demo a", Init{Sharded: []string{"o"}, Members: []string{"o-worker"}}, "the name o-worker is used twice"},
+		{"demo a", Init{Hosts: []string{"https://lb"}}, "--host: invalid host"},
+		{"demo a b c d e f g h i j", Init{}, "10 nodes are too many"},
+		{"Demo! a", Init{}, "Demo!"},
+		{"demo a existing", Init{Members: []string{"me"}}, "existing.yaml already exists"},
 	} {
 		dir := t.TempDir()
 		existing := filepath.Join(dir, "existing.yaml")
 		if err := os.WriteFile(existing, []byte("mine"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := runInit(dir, args); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", args, err, want)
+		if err := runInit(dir, c.args, c.flags); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s %+v: got %v, want %q", c.args, c.flags, err, c.want)
 		}
 		left, _ := filepath.Glob(filepath.Join(dir, "*.*"))
 		keys, _ := filepath.Glob(filepath.Join(dir, "tls", "*"))
 		if kept, _ := os.ReadFile(existing); len(left) != 1 || len(keys) != 0 || string(kept) != "mine" {
-			t.Errorf("%s: left %v and %v, and existing.yaml holds %q", args, left, keys, kept)
+			t.Errorf("%s %+v: left %v and %v, and existing.yaml holds %q", c.args, c.flags, left, keys, kept)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package provision
 
 import (
 	"crypto/tls"
@@ -44,7 +44,7 @@ func isHost(host string) bool {
 // checkFileName refuses a name under which a certificate would replace the CA.
 func checkFileName(base string) error {
 	if strings.EqualFold(base, "ca") || strings.EqualFold(base, "ca-key") || filepath.Base(base) != base {
-		return fmt.Errorf("--out %q: must be a plain file name, and must not overwrite the CA's %s or %s", base, caCertFile, caKeyFile)
+		return fmt.Errorf("--out %q: must be a plain file name, and must not overwrite the CA's %s or %s", base, CACertFile, CAKeyFile)
 	}
 	return nil
 }
