@@ -3,41 +3,28 @@ package main
 import (
 	"bytes"
 	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/faultproxy"
 )
 
 // proxy stands between clients and a TCP server. It adds a delay to each round trip, and counts the server's bytes and
 // PostgreSQL's round trips.
 type proxy struct {
 	server, address string
-	delay           time.Duration
 	trips           atomic.Int64
 	received        byteCounter
 }
 
-// startProxy starts a proxy that accepts connections until the row ends.
+// startProxy starts a proxy that runs until the row ends.
 func (b *bench) startProxy(server string, delay time.Duration) *proxy {
-	listener := value(net.Listen("tcp", "127.0.0.1:0"))
-	b.cleanup = append(b.cleanup, func() { listener.Close() })
-	p := &proxy{server: server, address: listener.Addr().String(), delay: delay}
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer func() { _ = near.Close() }()
-				if far, err := net.Dial("tcp", server); err == nil {
-					go copyDelayed(far, near, p.delay)
-					_, _ = io.Copy(near, io.TeeReader(far, io.MultiWriter(&p.received, &tripCounter{trips: &p.trips}))) // the client reports a failure
-				}
-			}()
-		}
-	}()
+	network := value(faultproxy.New(server))
+	b.cleanup = append(b.cleanup, network.Close)
+	p := &proxy{server: server, address: network.Address()}
+	network.DelayEach(delay, 0) // a timer in each direction would be late twice
+	network.TapAnswers(func() io.Writer { return io.MultiWriter(&p.received, &tripCounter{trips: &p.trips}) })
 	return p
 }
 
@@ -53,30 +40,6 @@ func (p *proxy) count(f func()) float64 {
 	f()
 	time.Sleep(aftermath)
 	return float64(p.trips.Load() - before)
-}
-
-// copyDelayed delays all data by the same time, as a long cable does, and closes to at the end.
-func copyDelayed(to io.WriteCloser, from io.Reader, delay time.Duration) {
-	type chunk struct {
-		data []byte
-		due  time.Time
-	}
-	queue := make(chan chunk, 1024)
-	defer close(queue)
-	go func() {
-		defer func() { _ = to.Close() }()
-		for c := range queue {
-			time.Sleep(time.Until(c.due))
-			_, _ = to.Write(c.data) // the reader of the connection sees the failure
-		}
-	}()
-	for buffer := make([]byte, 64<<10); ; {
-		n, err := from.Read(buffer)
-		if err != nil {
-			return
-		}
-		queue <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay)}
-	}
 }
 
 // byteCounter counts the bytes that are written to it.

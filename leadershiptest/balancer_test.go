@@ -3,7 +3,6 @@ package leadershiptest
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/base/faultproxy"
 	"github.com/omnirelay/leadership/internal/testcluster"
 )
 
@@ -23,32 +23,18 @@ const balancerAddress = "balancer:7412"
 // balancer is a TCP load balancer that sends connections to the nodes in turn. It skips a node that is cut off, but
 // never notices a stopped one, and does not retry: if a node refuses a connection, it closes the client's.
 func (c *Cluster) balancer() {
-	l := c.Listen(balancerAddress)
-	go func() {
-		for turn := 0; ; turn++ {
-			caller, err := l.Accept()
-			if err != nil {
-				return
-			}
-			if c.inner.Blocked("balancer", c.inner.Nodes[turn%len(c.inner.Nodes)].Name) != nil {
-				turn++
-			}
-			go c.forward(caller, c.inner.Nodes[turn%len(c.inner.Nodes)].Address())
+	var mu sync.Mutex
+	turn := -1
+	next := func() *testcluster.Machine {
+		mu.Lock()
+		defer mu.Unlock()
+		if turn++; c.inner.Blocked("balancer", c.inner.Nodes[turn%len(c.inner.Nodes)].Name) != nil {
+			turn++
 		}
-	}()
-}
-
-func (c *Cluster) forward(caller net.Conn, address string) {
-	defer func() { _ = caller.Close() }()
-	node, err := c.Dial(c.t.Context(), "balancer", address)
-	if err != nil {
-		return
+		return c.inner.Nodes[turn%len(c.inner.Nodes)]
 	}
-	go func() {
-		defer func() { _ = node.Close() }()
-		_, _ = io.Copy(node, caller)
-	}()
-	_, _ = io.Copy(caller, node)
+	dial := func() (net.Conn, error) { return c.Dial(c.t.Context(), "balancer", next().Address()) }
+	c.t.Cleanup(faultproxy.Serve(c.Listen(balancerAddress), dial).Close)
 }
 
 // memberBehindBalancer returns a member for which a firewall drops all traffic to the nodes' own addresses.

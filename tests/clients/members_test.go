@@ -71,10 +71,10 @@ func TestRunLeadsAloneThroughFaults(t *testing.T) {
 		b.awaitStep("end", b.latest("begin"))
 
 		t.Log("partition")
-		a.cut.Store(true)
+		a.cut(true)
 		fence = b.awaitStep("act", fence+1)
 		a.awaitStep("end", a.latest("begin"))
-		a.cut.Store(false)
+		a.cut(false)
 
 		t.Log("the leader and the registrar are killed")
 		registrar := c.AwaitRegistrar(within)
@@ -110,9 +110,9 @@ func TestOnceRunsToSuccessOnce(t *testing.T) {
 		// This worker's session expires during its run. It reports the success from a new session.
 		slow := start("slow")
 		slow.awaitStep("begin", fence+1)
-		slow.cut.Store(true)
+		slow.cut(true)
 		awaitBody(t, node, "/control/jobs", `"result":"interrupted"`)
-		slow.cut.Store(false)
+		slow.cut(false)
 		slow.tell("succeed")
 		slow.awaitText("ran with result 42")
 		slow.awaitExit(0)

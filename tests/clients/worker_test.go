@@ -6,15 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/base/faultproxy"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -33,11 +32,11 @@ func inEachLanguage(t *testing.T, test func(t *testing.T, language string)) {
 // worker is a process that uses a package.
 type worker struct {
 	*harness.Process
-	t      *testing.T
-	id     string
-	output string
-	input  io.Writer
-	cut    atomic.Bool // the network drops everything between the worker and the nodes
+	t       *testing.T
+	id      string
+	output  string
+	input   io.Writer
+	proxies []*faultproxy.Proxy // one for each node
 }
 
 // startWorker starts a member that has its own certificate, and its own route to each node.
@@ -85,38 +84,18 @@ func (w *worker) start(language string, args []string, env ...string) {
 
 // forward returns an address that leads to a node while the worker is not cut off.
 func (w *worker) forward(node string) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	p, err := faultproxy.New(node)
 	must(w.t, err)
-	w.t.Cleanup(func() { _ = listener.Close() })
-	carry := func(to, from net.Conn) {
-		defer func() { _ = to.Close() }()
-		buffer := make([]byte, 4096)
-		for {
-			n, err := from.Read(buffer)
-			if err != nil {
-				return
-			}
-			if !w.cut.Load() {
-				_, _ = to.Write(buffer[:n]) // the other direction notices a broken connection
-			}
-		}
+	w.t.Cleanup(p.Close)
+	w.proxies = append(w.proxies, p)
+	return p.Address()
+}
+
+// cut sets whether the network drops all data between the worker and the nodes.
+func (w *worker) cut(on bool) {
+	for _, p := range w.proxies {
+		p.Drop(on)
 	}
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", node)
-			if err != nil {
-				_ = near.Close()
-				continue
-			}
-			go carry(far, near)
-			go carry(near, far)
-		}
-	}()
-	return listener.Addr().String()
 }
 
 func (w *worker) said() string {

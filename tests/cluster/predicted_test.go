@@ -5,15 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -21,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/faultproxy"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -83,7 +81,7 @@ func predictMedians(t *testing.T, config string) map[string]time.Duration {
 type victim struct {
 	cause, scope string
 	process      *harness.Process
-	isolated     atomic.Bool
+	network      *faultproxy.Proxy // its only path to the cluster
 	hitAt        time.Time
 }
 
@@ -141,16 +139,21 @@ func (v *victim) hit() {
 	case "leader-paused":
 		v.process.Signal(syscall.SIGSTOP)
 	default:
-		v.isolated.Store(true)
+		v.network.Isolate(true)
 	}
 }
 
 func startVictim(t *testing.T, c *harness.Cluster, cause, id string) *victim {
 	t.Helper()
-	v := &victim{cause: cause, scope: "job/" + id}
+	network, err := faultproxy.New(c.Nodes[0].GRPC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(network.Close)
+	v := &victim{cause: cause, scope: "job/" + id, network: network}
 	text, err := json.Marshal(memberOptions{
 		ID: id, Cluster: c.Authority.Cluster(), TLS: memberFiles(t, c, id), Scopes: []string{v.scope}, TTL: predictedTTL,
-		Endpoints: []string{v.proxy(t, c.Nodes[0].GRPC)}, OnlyEndpoints: true, Prefer: transport.OnlyHTTP2,
+		Endpoints: []string{network.Address()}, OnlyEndpoints: true, Prefer: transport.OnlyHTTP2,
 	})
 	self, selfErr := os.Executable()
 	if err = errors.Join(err, selfErr); err != nil {
@@ -160,47 +163,6 @@ func startVictim(t *testing.T, c *harness.Cluster, cause, id string) *victim {
 	cmd.Env = append(os.Environ(), memberEnv+"="+string(text))
 	v.process = harness.Start(t, cmd)
 	return v
-}
-
-// proxy forwards TCP connections to a node. Once the victim is isolated, it drops all data and closes nothing.
-func (v *victim) proxy(t *testing.T, node string) (address string) {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	forward := func(to, from net.Conn) {
-		context.AfterFunc(t.Context(), func() { _ = to.Close() })
-		_, _ = io.Copy(droppingWriter{to, &v.isolated}, from) // it ends when either side does
-		if !v.isolated.Load() {
-			_ = to.Close()
-		}
-	}
-	go func() {
-		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
-			out, err := net.Dial("tcp", node)
-			if err != nil {
-				_ = in.Close()
-				continue
-			}
-			go forward(in, out)
-			go forward(out, in)
-		}
-	}()
-	return listener.Addr().String()
-}
-
-type droppingWriter struct {
-	io.Writer
-	drop *atomic.Bool
-}
-
-func (w droppingWriter) Write(p []byte) (int, error) {
-	if w.drop.Load() {
-		return len(p), nil
-	}
-	return w.Writer.Write(p)
 }
 
 // startSuccessor campaigns for the scopes of all victims, and returns the tokens that it gains.

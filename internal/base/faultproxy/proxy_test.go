@@ -1,6 +1,4 @@
-//go:build unix
-
-package storeserver
+package faultproxy
 
 import (
 	"bufio"
@@ -10,10 +8,14 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // echo answers every line with the line and keeps what it got.
@@ -69,7 +71,7 @@ func (e *echo) lines() string {
 func mustProxy(t *testing.T) (*Proxy, *echo) {
 	t.Helper()
 	e := newEcho(t)
-	p, err := NewProxy(e.listener.Addr().String())
+	p, err := New(e.listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,4 +202,96 @@ func TestProxyHoldsAndDeliversLate(t *testing.T) {
 	p.Hold(false)
 	d.mustHear("c")
 	poll.Until(t, "the late request", func() bool { return strings.Contains(e.lines(), "b") })
+}
+
+// connect returns a proxy with the given settings, and both ends of a connection through it. It needs virtual time.
+func connect(t *testing.T, set func(*Proxy)) (p *Proxy, client, server *caller) {
+	t.Helper()
+	network := virtual.NewNetwork(0)
+	t.Cleanup(network.Close)
+	target := network.Listen("server:1")
+	p = Serve(network.Listen("proxy:1"), func() (net.Conn, error) { return network.Dial(t.Context(), "proxy", "server:1") })
+	t.Cleanup(p.Close)
+	set(p)
+	near, err := network.Dial(t.Context(), "client", p.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	far, err := target.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, &caller{t, near, bufio.NewReader(near)}, &caller{t, far, bufio.NewReader(far)}
+}
+
+func TestDropAndIsolateLoseDataAndOnlyIsolateHidesTheEnd(t *testing.T) {
+	for name, fault := range map[string]func(*Proxy, bool){"drop": (*Proxy).Drop, "isolate": (*Proxy).Isolate} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, client, server := connect(t, func(p *Proxy) { fault(p, true) })
+				client.say("lost")
+				server.say("lost")
+				client.mustHearNothing(time.Minute)
+				server.mustHearNothing(time.Minute)
+				p.Clear()
+				client.say("a")
+				server.mustHear("a")
+				server.say("b")
+				client.mustHear("b")
+				fault(p, true)
+				_ = client.Close()
+				if name == "drop" {
+					server.mustBeCut()
+				} else {
+					server.mustHearNothing(time.Minute)
+				}
+			})
+		})
+	}
+}
+
+func TestEachDirectionHasItsOwnDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, client, server := connect(t, func(p *Proxy) { p.DelayEach(time.Second, 2*time.Second) })
+		began := time.Now()
+		client.say("a")
+		server.mustHear("a")
+		there := time.Since(began)
+		server.say("b")
+		client.mustHear("b")
+		if back := time.Since(began) - there; there != time.Second || back != 2*time.Second {
+			t.Errorf("the request took %v and the answer %v", there, back)
+		}
+	})
+}
+
+func TestDelaysDoNotAddUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		got, err := io.ReadAll(new(Proxy).delayed(iotest.OneByteReader(strings.NewReader("abc")), time.Second))
+		if err != nil || string(got) != "abc" || time.Since(began) != time.Second {
+			t.Errorf("got %q after %v: %v", got, time.Since(began), err)
+		}
+	})
+}
+
+type counter struct{ atomic.Int64 }
+
+func (c *counter) Write(data []byte) (int, error) {
+	c.Add(int64(len(data)))
+	return len(data), nil
+}
+
+func TestATapGetsOnlyTheAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tapped counter
+		_, client, server := connect(t, func(p *Proxy) { p.TapAnswers(func() io.Writer { return &tapped }) })
+		client.say("request")
+		server.mustHear("request")
+		server.say("ok")
+		client.mustHear("ok")
+		if got := tapped.Load(); got != 3 {
+			t.Errorf("the tap got %d bytes, want 3", got)
+		}
+	})
 }
