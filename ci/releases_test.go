@@ -15,6 +15,7 @@ import (
 
 const (
 	releaseList  = "tests/compat/releases.txt"
+	fixtureDir   = "tests/compat/testdata/fixtures"
 	releaseTable = "docs/reference/compatibility.md"
 	versionFile  = "internal/base/buildinfo/buildinfo.go"
 )
@@ -85,6 +86,36 @@ func releaseProblems(t *testing.T, tree fs.FS) (problems []string) {
 				}
 			}
 		}
+	}
+	return problems
+}
+
+func TestEveryReleaseHasAFixtureOutsideTheModule(t *testing.T) {
+	report(t, fixtureProblems(t, os.DirFS("..")))
+}
+
+func TestAMissingFixtureIsFound(t *testing.T) {
+	for missing, want := range map[string]string{"": "", "0.1.tar.gz": "release 0.1 has no fixture", "go.mod": "users would download"} {
+		tree := fstest.MapFS{releaseList: {Data: []byte("0.1 abc1234 1 3\n")}, fixtureDir + "/0.1.tar.gz": {}, fixtureDir + "/go.mod": {}}
+		delete(tree, fixtureDir+"/"+missing)
+		wantProblem(t, fixtureProblems(t, tree), want)
+	}
+}
+
+// fixtureProblems lists the files that the directory of fixtures lacks.
+func fixtureProblems(t *testing.T, tree fs.FS) (problems []string) {
+	t.Helper()
+	list, err := fs.ReadFile(tree, releaseList)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range releaseLine.FindAllStringSubmatch(string(list), -1) {
+		if _, err := fs.Stat(tree, fixtureDir+"/"+r[1]+".tar.gz"); err != nil {
+			problems = append(problems, fmt.Sprintf("release %s has no fixture: %v; restore it from git, or run ci/compat --write-fixtures for a new release", r[1], err))
+		}
+	}
+	if _, err := fs.Stat(tree, fixtureDir+"/go.mod"); err != nil {
+		problems = append(problems, fmt.Sprintf("%v; restore it, or users would download the fixtures with the module", err))
 	}
 	return problems
 }
