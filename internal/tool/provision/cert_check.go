@@ -33,7 +33,7 @@ func checkCA(ca *x509.Certificate) error {
 
 // isHost reports whether a caller could dial a host, or a name that it matches as a wildcard.
 func isHost(host string) bool {
-	for label := range strings.SplitSeq(strings.TrimPrefix(host, "*."), ".") {
+	for label := range strings.SplitSeq(strings.TrimSuffix(strings.TrimPrefix(host, "*."), "."), ".") {
 		if label == "" || strings.Trim(strings.ToLower(label), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
 			return net.ParseIP(host) != nil
 		}
