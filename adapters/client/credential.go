@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -67,6 +68,16 @@ func checkCredential(files transport.Files, tokenFile string) (err error) {
 	return err
 }
 
+// checkExpiry returns an error only if the files hold a certificate that has expired.
+func checkExpiry(files transport.Files) error {
+	if certificates, err := transport.LoadCertificates(files, nil); err == nil {
+		if _, until := certificates.Validity(); time.Now().After(until) {
+			return fmt.Errorf("the certificate %s expired at %s; renew it and restart this program", files.Cert, until.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
 // useReader leaves the client without a credential if it cannot use clients.read, because the nodes may allow anonymous reads.
 func (o *Options) useReader(c *Cluster) (lack string) {
 	reader := cmp.Or(c.Clients["read"], &ClusterClient{})
@@ -74,7 +85,7 @@ func (o *Options) useReader(c *Cluster) (lack string) {
 		return fmt.Sprintf("no credential found in the cluster file %s; add clients.member, or clients.read for reading", c.Path)
 	}
 	files := transport.Files{CA: c.CA, Cert: reader.Cert, Key: reader.Key}
-	if err := checkCredential(files, reader.TokenFile); err != nil {
+	if err := cmp.Or(checkCredential(files, reader.TokenFile), checkExpiry(files)); err != nil {
 		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v", c.Path, err)
 	}
 	o.TLS, o.TokenFile = files, reader.TokenFile

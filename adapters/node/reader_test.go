@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/omnirelay/leadership"
 	"github.com/omnirelay/leadership/adapters/client"
@@ -59,5 +60,32 @@ func TestAClusterFileForReading(t *testing.T) {
 		setClients(clients)
 		_, _, err = leadership.Leader(patient(t), "billing")
 		wantError(err, want)
+	}
+}
+
+// Programs of 0.8 ignore clients.read, so they read anonymously whatever it holds.
+func TestAnExpiredReaderIsNotPresented(t *testing.T) {
+	for _, anonymous := range []bool{true, false} {
+		c, ca := configs(t, "a")[0], must(transport.NewAuthority("test"))
+		c.Access.AnonymousRead = anonymous
+		file := func(name string) string { return filepath.Join(filepath.Dir(c.TLS.CA), name) }
+		expired := must(ca.Issue(transport.Request{
+			Identity: transport.Identity{Kind: transport.KindClient, Name: string(transport.RoleRead), Role: transport.RoleRead},
+			From:     time.Now().Add(-2 * time.Hour), Until: time.Now().Add(-time.Hour),
+		}))
+		if err := errors.Join(os.WriteFile(c.TLS.CA, ca.CertPEM(), 0o600), must(ca.IssueNode("a", "127.0.0.1")).Save(c.TLS.Cert, c.TLS.Key),
+			expired.Save(file("read.pem"), file("read-key.pem"))); err != nil {
+			t.Fatal(err)
+		}
+		text := fmt.Appendf(nil, `{"nodes": [{"id": "a", "grpc": %q}], "ca": "ca.pem", "clients": {"read": {"cert": "read.pem", "key": "read-key.pem"}}}`,
+			start(t, c).Listeners().GRPC)
+		if err := os.WriteFile(file("cluster.json"), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(client.ClusterVariable, file("cluster.json"))
+		_, _, err := leadership.Leader(patient(t), "billing")
+		if anonymous && err != nil || !anonymous && !strings.Contains(fmt.Sprint(err), file("read.pem")+" expired at") {
+			t.Errorf("with anonymousRead: %v, got %v", anonymous, err)
+		}
 	}
 }
