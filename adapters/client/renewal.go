@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // A node refuses a connection's calls once the certificate of its handshake has expired, even if the files were
@@ -26,16 +27,33 @@ const warnOfExpiryEvery = 24 * time.Hour
 // checkRenewalEvery is how often a client that only reads streams looks for a renewed certificate, once it needs one.
 const checkRenewalEvery = 5 * time.Second
 
+// A trial connection shows whether a node accepts a renewed certificate.
+const (
+	trialTimeout      = 5 * time.Second
+	longestTrialPause = time.Minute
+	warnOfTrialEvery  = time.Hour
+)
+
 var errRenewed = status.Error(codes.Unavailable, "the client's certificate was renewed; reconnect")
 
 // renewal decides when a client's connections are replaced. Each message that a member sends makes it check.
 type renewal struct {
 	validity func() (from, until time.Time) // of the certificate in the files
 	logger   *slog.Logger
+	dial     Dialer // for trials
 
 	mu      sync.Mutex
 	current *generation
 	warned  time.Time
+	trials  trials
+}
+
+// trials paces the attempts to connect with one renewed certificate.
+type trials struct {
+	until  time.Time // when that certificate expires
+	next   time.Time
+	pause  time.Duration
+	warned time.Time
 }
 
 // generation is the period in which connections are made with one certificate.
@@ -59,9 +77,9 @@ func newGeneration(from, until time.Time) *generation {
 	return g
 }
 
-// generation returns the current generation. It begins a new one if the certificate is near its expiry and the files
-// hold a better one, or if a node has refused the certificate and the files hold another.
-func (r *renewal) generation(refused bool) *generation {
+// generation returns the current generation. It begins a new one if the certificate has expired or was refused, and the files hold
+// another. If the certificate is only near its expiry, it starts a trial of a better one at endpoint, unless that is empty.
+func (r *renewal) generation(endpoint string, refused bool) *generation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	g, now := r.current, time.Now()
@@ -69,10 +87,13 @@ func (r *renewal) generation(refused bool) *generation {
 		return g
 	}
 	from, until := r.validity()
-	switch {
-	case !now.Before(from) && (until.After(g.until) || refused && !until.Equal(g.until)):
-		g.end()
-		r.current, r.warned = newGeneration(from, until), time.Time{}
+	switch usable := !now.Before(from); {
+	case usable && (refused && !until.Equal(g.until) || now.After(g.until) && until.After(g.until)):
+		r.begin(from, until)
+	case usable && until.After(g.until):
+		if endpoint != "" && r.trials.start(now, until) {
+			go r.try(endpoint, g, until)
+		}
 	case now.After(g.warnFrom) && now.Before(g.until) && now.Sub(r.warned) >= warnOfExpiryEvery:
 		r.warned = now
 		r.logger.Warn("the certificate of this client expires soon", "expires", g.until, "todo", "renew its files; no restart is needed")
@@ -80,22 +101,71 @@ func (r *renewal) generation(refused bool) *generation {
 	return r.current
 }
 
+// begin ends the current generation. The caller must hold r.mu.
+func (r *renewal) begin(from, until time.Time) {
+	r.current.end()
+	r.current, r.warned = newGeneration(from, until), time.Time{}
+}
+
+// start reports whether a trial of the certificate that expires at until is due, and if so schedules the next.
+func (t *trials) start(now, until time.Time) bool {
+	if !until.Equal(t.until) {
+		*t = trials{until: until, pause: trialTimeout}
+	}
+	if now.Before(t.next) {
+		return false
+	}
+	t.next, t.pause = now.Add(t.pause), min(2*t.pause, longestTrialPause)
+	return true
+}
+
+// try ends g if a node accepts the certificate that expires at tried. Otherwise the working connections stay in use.
+func (r *renewal) try(endpoint string, g *generation, tried time.Time) {
+	err := r.callOnce(g.ctx, endpoint)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch from, until := r.validity(); {
+	case r.current != g || !until.Equal(tried): // the result is outdated
+	case err == nil:
+		r.begin(from, until)
+	case time.Since(r.trials.warned) >= warnOfTrialEvery:
+		r.trials.warned = time.Now()
+		r.logger.Warn("cannot connect with the renewed certificate; keeping the open connections and retrying", "node", endpoint,
+			"error", err, "todo", "make the nodes accept it before the old one expires", "expires", g.until)
+	}
+}
+
+// callOnce makes a call on a new connection, because in TLS 1.3 a client's handshake ends before the node has checked its certificate.
+func (r *renewal) callOnce(ctx context.Context, endpoint string) error {
+	conn, err := r.dial(endpoint)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
+	defer cancel()
+	_, err = controlpb.NewLeadershipMeshServiceClient(conn).ListNodes(ctx, &controlpb.ListNodesRequest{})
+	return err
+}
+
 // follow keeps checking for a renewal until ctx ends. A router or watcher may send nothing for weeks.
-func (r *renewal) follow(ctx context.Context, g *generation) {
+func (r *renewal) follow(ctx context.Context, endpoint string, g *generation) {
 	for backoff.Sleep(ctx, max(time.Until(g.checkFrom), checkRenewalEvery)) {
-		r.generation(false)
+		r.generation(endpoint, false)
 	}
 }
 
 // dialer wraps dial so that its connections belong to a generation.
 func (r *renewal) dialer(dial Dialer) Dialer {
+	r.dial = dial
 	return func(endpoint string) (Conn, error) {
-		g := r.generation(false)
+		g := r.generation("", false)
+		_, until := r.validity()
 		conn, err := dial(endpoint)
 		if err != nil {
 			return nil, err
 		}
-		return &datedConn{Conn: conn, renewal: r, generation: g}, nil
+		return &datedConn{Conn: conn, renewal: r, generation: g, endpoint: endpoint, until: until}, nil
 	}
 }
 
@@ -104,17 +174,23 @@ type datedConn struct {
 	Conn
 	renewal    *renewal
 	generation *generation
+	endpoint   string
+	until      time.Time // when the certificate expires that the files held at the time of the dial
 }
 
 // outdated reports whether new calls should use a new connection.
 func outdated(conn Conn) bool {
 	c, dated := conn.(*datedConn)
-	return dated && c.renewal.generation(false) != c.generation
+	return dated && c.renewal.generation(c.endpoint, false) != c.generation
 }
 
 // explain makes a refusal temporary if it concerns a certificate that has been replaced.
 func (c *datedConn) explain(err error) error {
-	if status.Code(err) == codes.Unauthenticated && c.renewal.generation(true) != c.generation {
+	if status.Code(err) != codes.Unauthenticated {
+		return err
+	}
+	// A refusal of the renewed certificate must not end the connections that have the old one.
+	if _, until := c.renewal.validity(); c.renewal.generation("", !until.Equal(c.until)) != c.generation {
 		return errRenewed
 	}
 	return err
@@ -130,7 +206,7 @@ func (c *datedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method
 	if !s.twoWay { // its reader resumes at its cursor
 		forget := context.AfterFunc(c.generation.ctx, func() { s.end(errRenewed) })
 		context.AfterFunc(s.ctx, func() { forget() })
-		go c.renewal.follow(s.ctx, c.generation)
+		go c.renewal.follow(s.ctx, c.endpoint, c.generation)
 	}
 	if s.ClientStream, err = c.Conn.NewStream(s.ctx, desc, method, options...); err != nil {
 		return nil, s.fail(err)

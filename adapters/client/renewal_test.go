@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -12,12 +14,19 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // expiredConn refuses calls as a node does after the certificate has expired. Its streams wait for their context.
-type expiredConn struct{ closed bool }
+type expiredConn struct {
+	closed       bool
+	refusesTrial bool
+}
 
-func (*expiredConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+func (c *expiredConn) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
+	if method == controlpb.LeadershipMeshService_ListNodes_FullMethodName && !c.refusesTrial {
+		return nil
+	}
 	return status.Error(codes.Unauthenticated, "expired")
 }
 
@@ -62,7 +71,8 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 		files.issue(90 * day)
 		use(1) // the old certificate is proven, and has a month left
 		time.Sleep(23 * day)
-		conn := use(2)
+		synctest.Wait()
+		conn := use(3) // the second was the trial
 		if err := events.RecvMsg(nil); status.Code(err) != codes.Unavailable || !dialled[0].closed {
 			t.Errorf("the old stream ended with %v, and its connection is closed: %v", err, dialled[0].closed)
 		}
@@ -71,7 +81,7 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 		if err := conn.Invoke(t.Context(), "", nil, nil); status.Code(err) != codes.Unavailable {
 			t.Errorf("the refusal of a replaced certificate is final: %v", err)
 		}
-		use(3)
+		use(4)
 	})
 }
 
@@ -102,6 +112,35 @@ func TestAClientThatOnlyWatchesLeavesItsOldConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARefusedRenewalEndsNoStream(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var files certificateFiles
+		var trusted atomic.Bool
+		var log strings.Builder
+		files.issue(time.Hour)
+		dial := newRenewal(files.validity, slog.New(slog.NewTextHandler(&log, nil))).dialer(func(string) (Conn, error) {
+			return &expiredConn{refusesTrial: !trusted.Load()}, nil
+		})
+		conn, _ := dial("node:1")
+		events, _ := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "")
+		files.issue(2 * time.Hour)
+		renewed, _ := dial("node:2")
+		if err := renewed.Invoke(t.Context(), "", nil, nil); status.Code(err) != codes.Unauthenticated {
+			t.Errorf("the refusal of the renewed certificate became %v", err)
+		}
+
+		began := time.Now()
+		time.AfterFunc(55*time.Minute, func() { trusted.Store(true) })
+		err := events.RecvMsg(nil)
+		if took := time.Since(began); status.Code(err) != codes.Unavailable || took < 55*time.Minute || took > 57*time.Minute {
+			t.Errorf("the stream ended after %v with %v", took, err)
+		}
+		if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "Unauthenticated") {
+			t.Errorf("want one warning with the cause, got %q", text)
+		}
+	})
 }
 
 func TestANodeThatIsDownHidesNoRefusedCertificate(t *testing.T) {

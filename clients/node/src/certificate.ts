@@ -1,17 +1,65 @@
-import { Agent } from 'node:https'
+import { Agent, get } from 'node:https'
+import type { SecureContext } from 'node:tls'
+import { readJson, type Answer } from './answer.js'
+import { messageOf } from './errors.js'
 import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
+import { now } from './time.js'
 
 const longestNotice = 7 * 86_400_000 // nodes warn this early, or in the last quarter of a short lifetime
 const checkEvery = 5000
+const trialTimeout = 5000
+const longestPause = 60_000 // between trials
+const acceptedFor = 600_000
+const warnEvery = 3_600_000
+
+/** The attempts to connect to one node with one renewed certificate. */
+class Trials {
+  #pause = trialTimeout
+  #next = -Infinity
+  #acceptedUntil = -Infinity
+  #quietUntil = -Infinity
+
+  constructor(readonly end: number, private readonly context: SecureContext) {}
+
+  /** Whether the node has recently accepted the certificate. If not, it starts an attempt when one is due. */
+  havePassed(settings: Settings, url: URL): boolean {
+    if (now() < this.#acceptedUntil) return true
+    if (now() < this.#next) return false
+    this.#next = now() + this.#pause
+    this.#pause = Math.min(2 * this.#pause, longestPause)
+    this.#attempt(settings, url).then(() => { this.#acceptedUntil = now() + acceptedFor }, (error: unknown) => {
+      if (now() < this.#quietUntil) return
+      this.#quietUntil = now() + warnEvery
+      settings.log('cannot connect with the renewed certificate; keeping the open connections and retrying; '
+        + `make the nodes accept it before the old one expires: ${String(settings.certFile)} at ${url.origin}: ${messageOf(error)}`)
+    })
+    return false
+  }
+
+  // It makes a call, because a handshake ends before the node has checked the certificate.
+  async #attempt(settings: Settings, url: URL): Promise<void> {
+    const bearer = await settings.bearer(), headers = bearer ? { Authorization: `Bearer ${bearer}` } : {}
+    const agent = new Agent({ lookup: lookupFor(settings.ttl), secureContext: this.context })
+    const answer = await new Promise<Answer>((resolve, reject) => {
+      get(new URL('/control/nodes', url), { agent, headers, signal: AbortSignal.timeout(trialTimeout) }, body => {
+        resolve({ status: body.statusCode ?? 0, headers: body.headers, body })
+      }).on('socket', socket => socket.unref()).on('error', reject)
+    })
+    const { detail = '' }: { detail?: string } = await readJson(answer)
+    if (answer.status !== 200) throw new Error(`status ${answer.status} ${detail}`)
+  }
+}
+
+const trialsOf = new Map<string, Trials>() // by node and certificate file, so that all agents share them
 
 /** Connects with one certificate. That one is proven, so it stays in use until shortly before the nodes would warn of it. */
 export class DatedAgent extends Agent {
   readonly #end: number = Infinity
   #checkAt = Infinity
-  #outdated = false
+  #trials: Trials | undefined
 
-  constructor(private readonly settings: Settings) {
+  constructor(private readonly settings: Settings, private readonly url: URL) {
     const { context, validity } = settings.credentials() ?? {}
     super({ keepAlive: true, noDelay: true, lookup: lookupFor(settings.ttl), secureContext: context })
     if (!validity) return
@@ -19,13 +67,19 @@ export class DatedAgent extends Agent {
     this.#checkAt = validity.end - Math.min(longestNotice, (validity.end - validity.start) / 4) * (1.125 + Math.random() / 8)
   }
 
-  /** Whether calls should use new connections, because the certificate was renewed. */
+  /** Whether calls should use new connections, because the certificate was renewed and the node accepts the new one. */
   get outdated(): boolean {
-    if (!this.#outdated && Date.now() >= this.#checkAt) {
-      const current = this.settings.credentials()?.validity
+    if (Date.now() >= this.#checkAt) {
       this.#checkAt = Date.now() + checkEvery
-      this.#outdated = current !== undefined && current.start <= Date.now() && current.end > this.#end
+      this.#trials = this.#findTrials()
     }
-    return this.#outdated
+    return this.#trials?.havePassed(this.settings, this.url) ?? false
+  }
+
+  #findTrials(): Trials | undefined {
+    const { context, validity } = this.settings.credentials() ?? {}, key = `${this.url.origin} ${String(this.settings.certFile)}`
+    if (!context || !validity || validity.start > Date.now() || validity.end <= this.#end) return undefined
+    if (trialsOf.get(key)?.end !== validity.end) trialsOf.set(key, new Trials(validity.end, context))
+    return trialsOf.get(key)
   }
 }

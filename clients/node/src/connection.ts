@@ -75,7 +75,7 @@ export class Connection {
   }
 
   #agent(apart = false): Agent {
-    const create = (): DatedAgent => new DatedAgent(this.settings)
+    const create = (): DatedAgent => new DatedAgent(this.settings, this.url)
     if (this.outdated) {
       Object.values<Agent>(this.#agents ?? {}).forEach(retire)
       this.#agents = undefined

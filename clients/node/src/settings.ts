@@ -90,6 +90,10 @@ export class Settings {
     for (const url of this.urls) prefetch(url.hostname)
   }
 
+  get certFile(): string | undefined {
+    return this.#files.cert
+  }
+
   /** Reads the current certificates (renewal). */
   credentials(): Credentials | undefined {
     try {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
 import { lead, leader, once, run, watch } from '@omnirelay/leadership'
@@ -32,6 +32,32 @@ export default function () {
     assert.match(fail('ECONNREFUSED', 'refused'), /certificate expired/)
     assert.match(fail('ECONNREFUSED', 'refused'), /refused/, 'the first node is down too')
     nodes.close()
+  })
+
+  it('keeps its lease and its watch while the nodes refuse a renewed certificate', async t => {
+    const cwd = dirname(cluster.ca), stop = new AbortController(), logs = []
+    const cert = async command => {
+      const child = start('omnirelay', ['cert', ...command.split(' ')], { cwd })
+      assert.equal(await child.exited, 0, child.said)
+    }
+    await cert('issue member member-1 --out refused --valid 95s')
+    await cert('ca dev --dir untrusted')
+    await cert('issue member member-1 --dir untrusted --out refused')
+    t.after(() => stop.abort())
+    const options = { cert: join(cwd, 'refused.pem'), key: join(cwd, 'refused-key.pem'), signal: stop.signal, log: text => logs.push(text) }
+    const events = watch('refused/other', options)
+    await events.next()
+    const elected = events.next()
+    await lead('refused/own', async lease => {
+      for (const name of ['refused-key.pem', 'refused.pem']) copyFileSync(join(cwd, 'untrusted', name), join(cwd, name))
+      assert.match(await until('a warning', () => logs[0]), /cannot connect with the renewed certificate.*refused.pem at /)
+      await lead('refused/other', () => elected, { ttl: 60_000 })
+      await events.return()
+      await cert('issue member member-1 --out refused --force')
+      await until("the end of the nodes' warning", async () => !(await api('status')).expiringCertificates?.length)
+      assert.ok(!lease.signal.aborted)
+    }, { ...options, ttl: 20_000 })
+    assert.equal(logs.length, 1, logs.join('\n'))
   })
 
   it('leaves its connections when a certificate that is due has been renewed', async t => {

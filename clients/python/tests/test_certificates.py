@@ -2,12 +2,13 @@
 
 import contextlib
 import json
+import shutil
 import ssl
 import subprocess
 
 import leadership
 from leadership._cluster import Cluster
-from leadership._nodes import Failover
+from leadership._nodes import Failover, Nodes
 
 from .support import Case, cluster, needs_nodes, until
 
@@ -35,6 +36,36 @@ class CertificateTest(Case):
             issue("60d")
             until(lambda: not warns(), "the end of the warning")
             lease.check()
+
+    @needs_nodes
+    def test_a_refused_renewal_ends_no_connection(self) -> None:
+        tls = cluster().dir / "tls"
+
+        def cert(command: str) -> None:
+            subprocess.run(["omnirelay", "cert", *command.split()], cwd=tls, check=True, capture_output=True)
+
+        cert("issue member member-1 --out refused --valid 95s")
+        cert("ca dev --dir untrusted")
+        cert("issue member member-1 --dir untrusted --out refused")
+        options: leadership.ClusterOptions = {"cert": tls / "refused.pem", "cert_key": tls / "refused-key.pem"}
+        with (
+            self.assertLogs("leadership", "WARNING") as logs,
+            contextlib.closing(leadership.watch("refused/other", **options)) as events,
+            contextlib.closing(Nodes(Cluster(options), 60)) as nodes,
+        ):
+            next(events)
+            nodes.get("/control/leaders")
+            for name in "refused-key.pem", "refused.pem":
+                shutil.copy(tls / "untrusted" / name, tls)
+            until(lambda: nodes.get("/control/leaders") and logs.output, "a warning")
+            self.assertRegex(logs.output[0], "cannot connect with the renewed certificate.*refused.pem at ")
+            with leadership.lead("refused/other", ttl=60):
+                until(lambda: next(events).leader, "an event")
+            nodes.get("/control/leaders")
+            nodes.close()
+            cert("issue member member-1 --out refused --force")
+            until(lambda: not cluster().call("status").get("expiringCertificates"), "the end of the nodes' warning")
+        self.assertEqual(len(logs.output), 1, logs.output)
 
     @needs_nodes
     def test_a_cluster_file_for_reading(self) -> None:

@@ -2,16 +2,30 @@
 
 import base64
 import calendar
+import contextlib
 import http.client
+import logging
 import math
 import random
 import re
 import ssl
 import time
+from collections.abc import Callable
 from typing import NamedTuple
 
+from . import _clock, _native
 from ._options import Path
 
+log = logging.getLogger("leadership")
+
+TRIAL_TIMEOUT = 5  # seconds for each step of a connection that shows whether a node accepts a renewed certificate
+_LONGEST_PAUSE = 60  # seconds between trials
+_ACCEPTED_FOR = 600  # seconds
+_WARN_EVERY = 3600  # seconds
+_REFUSED = (
+    "cannot connect with the renewed certificate; keeping the open connections and retrying; "
+    "make the nodes accept it before the old one expires: %s"
+)
 _NOTICE = 7 * 86400  # seconds; nodes warn this early, or in the last quarter of a short lifetime
 _CHECK_EVERY = 5  # seconds
 _MAX_FILE = 1 << 20  # bytes
@@ -39,18 +53,67 @@ def _seconds(year: bytes, rest: bytes) -> float:
     return calendar.timegm((full_year, *(int(rest[i : i + 2]) for i in range(0, 10, 2))))
 
 
-class DatedConnection(http.client.HTTPSConnection):
-    """Knows the certificate of its handshake. That one is proven, so it is kept until shortly before the nodes would warn."""
+class _Trials:
+    """The attempts to connect to one node with one renewed certificate. A race between threads costs at most another attempt."""
 
-    def __init__(self, host: str, port: int, context: ssl.SSLContext, path: Path | None, validity: Validity | None) -> None:
+    def __init__(self, validity: Validity) -> None:
+        self.validity, self._pause = validity, TRIAL_TIMEOUT
+        self._next = self._accepted_until = self._quiet_until = -math.inf
+
+    def have_passed(self, attempt: Callable[[], None]) -> bool:
+        """Report whether the node has recently accepted the certificate. If not, start an attempt when one is due."""
+        if (now := _clock.now()) < self._accepted_until:
+            return True
+        if now >= self._next:
+            self._next, self._pause = now + self._pause, min(2 * self._pause, _LONGEST_PAUSE)
+            with contextlib.suppress(RuntimeError):  # Python starts no threads while it exits
+                _native.start(lambda: self._run(attempt))
+        return False
+
+    def _run(self, attempt: Callable[[], None]) -> None:
+        try:
+            attempt()
+            self._accepted_until = _clock.now() + _ACCEPTED_FOR
+        except Exception as error:  # the program's bearer function may raise anything
+            if _clock.now() >= self._quiet_until:
+                self._quiet_until = _clock.now() + _WARN_EVERY
+                _native.deliver(log.warning, _REFUSED, error)
+
+
+_trials: dict[tuple[Path | None, str, int], _Trials] = {}  # by certificate file and node, so that all connections share them
+
+
+class DatedConnection(http.client.HTTPSConnection):
+    """Knows the certificate of its handshake. That one is proven, so it is kept until shortly before the nodes would warn.
+
+    Even then it is kept until trial, which connects to the same node with the current files, has raised no error.
+    """
+
+    def __init__(
+        self,
+        host: str,
+        port: int,
+        context: ssl.SSLContext,
+        path: Path | None,
+        validity: Validity | None,
+        trial: Callable[[], None],
+    ) -> None:
         super().__init__(host, port, context=context)
-        self._path, self._end, self._check_at, self._outdated = path, math.inf, math.inf, False
+        self._path, self._trial, self._end, self._check_at = path, trial, math.inf, math.inf
+        self._renewed: Validity | None = None
         if validity:
             notice = min(_NOTICE, (validity.end - validity.start) / 4) * random.uniform(1.125, 1.25)  # not all hosts at once
             self._end, self._check_at = validity.end, max(validity.end - notice, time.time() + _CHECK_EVERY)
 
     def is_outdated(self) -> bool:
-        if not self._outdated and (now := time.time()) >= self._check_at:
+        if (now := time.time()) >= self._check_at:
             self._check_at, current = now + _CHECK_EVERY, validity_of(self._path)
-            self._outdated = current is not None and current.start <= now and current.end > self._end
-        return self._outdated
+            self._renewed = current if current and current.start <= now and current.end > self._end else None
+        if not self._renewed:
+            return False
+        key = self._path, self.host, self.port
+        if not (trials := _trials.get(key)) or trials.validity != self._renewed:
+            if validity_of(self._path) != self._renewed:  # the file has changed again
+                return False
+            trials = _trials[key] = _Trials(self._renewed)
+        return trials.have_passed(self._trial)

@@ -16,7 +16,7 @@ import urllib.parse
 from collections.abc import Hashable
 
 from . import _clock, _tls
-from ._certificate import DatedConnection, Validity, validity_of
+from ._certificate import TRIAL_TIMEOUT, DatedConnection, Validity, validity_of
 from ._options import ClusterOptions, Json, Path
 from ._overtime import Contact
 from ._resolver import look_up
@@ -24,6 +24,7 @@ from ._secrets import masked
 
 _MAX_FILE = 1 << 20  # bytes
 _MAX_ENDPOINTS = 64
+_MAX_PROBLEM = 1000  # bytes of a refusal that are logged
 
 
 class Cluster:
@@ -73,11 +74,25 @@ class Cluster:
     def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
         """Return a connection to a node, and the socket that the caller must close."""
         (host, port), tls = self.addresses[index], self.tls()
-        connection = DatedConnection(host, port, tls, self._cert, self._validity)
+        connection = DatedConnection(host, port, tls, self._cert, self._validity, lambda: self._try_files(host, port))
         began = _clock.now()
         plain, connection.sock = _tls.connect(host, port, timeout, tls, lambda: self.contact.connected(began))
         self.contact.connected(began)
         return plain, connection
+
+    def _try_files(self, host: str, port: int) -> None:
+        """Raise an error unless a node serves a call with the current files. A handshake alone does not prove that."""
+        tls = self._load_certificates()
+        connection = http.client.HTTPSConnection(host, port, context=tls)
+        try:
+            plain, connection.sock = _tls.connect(host, port, TRIAL_TIMEOUT, tls, lambda: None)
+            with contextlib.closing(plain), contextlib.closing(connection):
+                connection.request("GET", "/control/nodes", headers=self.headers())
+                with connection.getresponse() as response:
+                    if response.status != 200:
+                        raise OSError(f"status {response.status}: {response.read(_MAX_PROBLEM).decode(errors='replace')}")
+        except (OSError, http.client.HTTPException) as error:
+            raise OSError(f"{self._cert} at {host}:{port}: {error}") from None
 
     def headers(self) -> dict[str, str]:
         return {"Authorization": f"Bearer {token}"} if (token := self.token()) else {}

@@ -192,7 +192,7 @@ class Failover:
         return self._connection
 
     def is_outdated(self) -> bool:
-        """Report whether the connection has a certificate that was renewed since."""
+        """Report whether the connection has a certificate that was renewed since, and its node accepts the new one."""
         return isinstance(connection := self._connection, DatedConnection) and connection.is_outdated()
 
     def _connect(self, timeout: float) -> http.client.HTTPConnection:
