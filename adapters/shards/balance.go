@@ -42,8 +42,8 @@ const (
 // to take shards, it keeps one assignment, which the cluster retries less and less often, and gets no others meanwhile. After a
 // failed Prepare, that assignment changes to another shard.
 //
-// Balance does not move a shard that is being prepared or opened. A slow worker keeps its share and its queued moves while it is
-// [Process.OnTime].
+// Balance does not move a shard that its assignee is preparing or opening. Other unopened shards, such as those of a failover, leave a
+// busy worker before its open ones. A slow worker keeps its share and its queued moves while it is [Process.OnTime].
 func Balance(l Loads) map[int]string {
 	wanted := place(l)
 	plan := map[int]string{}
@@ -72,7 +72,7 @@ func place(l Loads) map[int]string {
 	for _, w := range workers {
 		for _, s := range w.shards {
 			switch now := l.Shards[s.number]; {
-			case s.loading && now.assignee() != now.Worker: // the cluster has begun this load, and may still find a quicker worker
+			case s.unassigned && (s.loading || s.waits): // the cluster has begun this load, and may still find a quicker worker
 			case s.loading, s.waits:
 				wanted[s.number] = now.Worker
 			default:
@@ -127,12 +127,13 @@ type item struct {
 	load            float64
 	failedPrepares  int
 	queued, loading bool // its move has not begun; it is being prepared or opened
+	unassigned      bool // the cluster began that load, as in a failover, so it may wait behind many others
 	waits           bool // its move is left to a later plan
 }
 
 // cost orders shards by what moving them would waste.
 func (s item) cost() int {
-	if s.queued {
+	if s.queued || s.unassigned {
 		return -1
 	}
 	return s.failedPrepares
@@ -189,7 +190,10 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 	workers, byName := emptyBins(l)
 	items := make([]item, len(l.Shards))
 	for number, s := range l.Shards {
-		items[number] = item{number: number, load: s.Load, failedPrepares: s.FailedPrepares, queued: s.Queued, loading: s.Opening && !s.Queued}
+		loading := s.Opening && !s.Queued
+		items[number] = item{
+			number: number, load: s.Load, failedPrepares: s.FailedPrepares, queued: s.Queued, loading: loading, unassigned: loading && s.assignee() != s.Worker,
+		}
 	}
 	slices.SortFunc(items, compareItems)
 	for _, it := range items {
@@ -252,11 +256,12 @@ func (b *bin) shed(to *bin, margin float64) bool {
 	var best *item
 	for i := range fitting {
 		s := &b.shards[i]
-		if !s.loading && (best == nil || s.cost() < best.cost() || s.cost() == best.cost() && math.Abs(s.load-gap/2) < math.Abs(best.load-gap/2)) {
+		if (!s.loading || s.unassigned) && (best == nil || s.cost() < best.cost() || s.cost() == best.cost() && math.Abs(s.load-gap/2) < math.Abs(best.load-gap/2)) {
 			best = s
 		}
 	}
 	if best != nil {
+		best.loading = false
 		b.give(to, *best)
 	}
 	return best != nil

@@ -24,6 +24,18 @@ var balanced = []situation{
 		limits: row{stuck: firstStep, bad: 2 * firstStep}},
 	{name: "balance-poisoned-shard", shards: 64, coordinator: true, script: poisonedShard,
 		limits: row{stuck: 1}},
+	{name: "balance-slow-survivor", shards: 64, coordinator: true, settles: true, script: slowSurvivor,
+		limits: row{unserved: 250, served: 30}},
+}
+
+// slowSurvivor gives a dead worker's shards to a quick and a slow one. A replacement arrives while the slow one's loads are queued.
+func slowSurvivor(s *service) {
+	s.start("slow", program{load: s.duringFault(takes(8 * time.Second)), atOnce: 1})
+	old := s.running(2, program{load: quick})
+	s.beginFault()
+	kill(old[0])
+	time.Sleep(10 * time.Second)
+	s.start("new", program{load: quick})
 }
 
 func twoJoinFour(load, apart time.Duration) func(*service) {

@@ -14,11 +14,12 @@ import (
 )
 
 // These situations update the manual's Deployment. Without Prepare, one worker's share may be down. With it, a sample may still
-// fall into the milliseconds of some handovers, but a single unprepared shard would cost 15 s.
+// fall into the milliseconds of some handovers, but a single unprepared shard would cost 15 s. Balance may move a few of a
+// stopped worker's shards again while they load, instead of open ones.
 var deployments = []situation{
 	{name: "deployment", shards: 128, script: updateAsPrinted(false), limits: row{down: 32, most: 40, interrupted: 0}},
 	{name: "deployment-prepare", shards: 128, script: updateAsPrinted(true), limits: row{unserved: 14, most: 40}},
-	{name: "deployment-coordinator", shards: 128, coordinator: true, script: updateAsPrinted(false), limits: row{down: 32, most: 40, interrupted: 0}},
+	{name: "deployment-coordinator", shards: 128, coordinator: true, script: updateAsPrinted(false), limits: row{down: 32, most: 40, interrupted: 4}},
 }
 
 func updateAsPrinted(prepares bool) func(*service) {
