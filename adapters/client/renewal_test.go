@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -48,14 +49,19 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 		const day = 24 * time.Hour
 		var files certificateFiles
 		files.issue(90 * day)
+		var mu sync.Mutex // a trial dials in its own goroutine
 		var dialled []*expiredConn
 		pool := newConnections(newRenewal(files.validity, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) {
+			mu.Lock()
+			defer mu.Unlock()
 			dialled = append(dialled, &expiredConn{})
 			return dialled[len(dialled)-1], nil
 		}))
 		use := func(dials int) Conn {
 			t.Helper()
 			conn, err := pool.use("node:1")
+			mu.Lock()
+			defer mu.Unlock()
 			if err != nil || len(dialled) != dials {
 				t.Fatalf("%d connections were made, want %d: %v", len(dialled), dials, err)
 			}
