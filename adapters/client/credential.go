@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -66,30 +65,6 @@ func checkCredential(files transport.Files, tokenFile string) (err error) {
 		_, err = watched.OpenToken(tokenFile, slog.New(slog.DiscardHandler))
 	}
 	return err
-}
-
-// checkExpiry returns an error only if the files hold a certificate that has expired.
-func checkExpiry(files transport.Files) error {
-	if certificates, err := transport.LoadCertificates(files, nil); err == nil {
-		if _, until := certificates.Validity(); time.Now().After(until) {
-			return fmt.Errorf("the certificate %s expired at %s; renew it and restart this program", files.Cert, until.UTC().Format(time.RFC3339))
-		}
-	}
-	return nil
-}
-
-// useReader leaves the client without a credential if it cannot use clients.read, because the nodes may allow anonymous reads.
-func (o *Options) useReader(c *Cluster) (lack string) {
-	reader := cmp.Or(c.Clients["read"], &ClusterClient{})
-	if *reader == (ClusterClient{}) {
-		return fmt.Sprintf("no credential found in the cluster file %s; add clients.member, or clients.read for reading", c.Path)
-	}
-	files := transport.Files{CA: c.CA, Cert: reader.Cert, Key: reader.Key}
-	if err := cmp.Or(checkCredential(files, reader.TokenFile), checkExpiry(files)); err != nil {
-		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v", c.Path, err)
-	}
-	o.TLS, o.TokenFile = files, reader.TokenFile
-	return fmt.Sprintf("the cluster file %s has a credential only for reading; add clients.member to lead a scope or run a job", c.Path)
 }
 
 // explaining adds what the cluster file lacks to the nodes' refusals.

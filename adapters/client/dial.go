@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -43,30 +44,36 @@ func newDialer(o *Options, holdsLease func() bool, contact *overtime.Contact) (D
 			channel.PerRPC = token
 		}
 		conn, err := transport.NewChannel(channel)
-		return tokenfile.Wrap(conn, o.TokenFile), err
+		return tokenfile.WithNote(tokenfile.Wrap(conn, o.TokenFile), o.withheld(certificates)), err
 	}
 	if certificates == nil {
 		return dial, nil
 	}
-	return newRenewal(certificates.Validity, o.Logger).dialer(dial), nil
+	return newRenewal(func() (from, until time.Time) { return o.validity(certificates) }, o.Logger).dialer(dial), nil
 }
 
 // proofOf returns the settings of one connection, as the files stand then, and the client's certificate if it has one.
 func proofOf(o *Options) (func() *tls.Config, *transport.Certificates, error) {
+	anonymous := func() *tls.Config {
+		config, _ := transport.TrustOnly(o.TLS.CA, o.Cluster) // while the file cannot be read it trusts nobody
+		return config
+	}
 	if o.TLS.Cert == "" && o.TLS.Key == "" {
 		if _, err := transport.TrustOnly(o.TLS.CA, o.Cluster); err != nil {
 			return nil, nil, fmt.Errorf("loading the certificate authorities: %w", err)
 		}
-		return func() *tls.Config {
-			config, _ := transport.TrustOnly(o.TLS.CA, o.Cluster) // while the file cannot be read it trusts nobody
-			return config
-		}, nil, nil
+		return anonymous, nil, nil
 	}
 	certificates, err := transport.LoadCertificates(o.TLS, o.Logger)
 	if err != nil {
 		return nil, nil, err
 	}
-	return func() *tls.Config { return onlyCluster(certificates.Client(""), o.Cluster) }, certificates, nil
+	return func() *tls.Config {
+		if o.withheld(certificates) != "" {
+			return anonymous()
+		}
+		return onlyCluster(certificates.Client(""), o.Cluster)
+	}, certificates, nil
 }
 
 // bearer sends a token with every call.

@@ -137,6 +137,7 @@ type Options struct {
 	Copy copylink.Copy
 
 	learnsMember bool // the first node that answers names the member
+	usesReader   bool // the credential is clients.read of the cluster file
 }
 
 // What Options.Labels are when they are left out.

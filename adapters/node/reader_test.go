@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func TestAClusterFileForReading(t *testing.T) {
@@ -66,26 +67,47 @@ func TestAClusterFileForReading(t *testing.T) {
 // Programs of 0.8 ignore clients.read, so they read anonymously whatever it holds.
 func TestAnExpiredReaderIsNotPresented(t *testing.T) {
 	for _, anonymous := range []bool{true, false} {
-		c, ca := configs(t, "a")[0], must(transport.NewAuthority("test"))
-		c.Access.AnonymousRead = anonymous
-		file := func(name string) string { return filepath.Join(filepath.Dir(c.TLS.CA), name) }
-		expired := must(ca.Issue(transport.Request{
-			Identity: transport.Identity{Kind: transport.KindClient, Name: string(transport.RoleRead), Role: transport.RoleRead},
-			From:     time.Now().Add(-2 * time.Hour), Until: time.Now().Add(-time.Hour),
-		}))
-		if err := errors.Join(os.WriteFile(c.TLS.CA, ca.CertPEM(), 0o600), must(ca.IssueNode("a", "127.0.0.1")).Save(c.TLS.Cert, c.TLS.Key),
-			expired.Save(file("read.pem"), file("read-key.pem"))); err != nil {
-			t.Fatal(err)
-		}
-		text := fmt.Appendf(nil, `{"nodes": [{"id": "a", "grpc": %q}], "ca": "ca.pem", "clients": {"read": {"cert": "read.pem", "key": "read-key.pem"}}}`,
-			start(t, c).Listeners().GRPC)
-		if err := os.WriteFile(file("cluster.json"), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		t.Setenv(client.ClusterVariable, file("cluster.json"))
-		_, _, err := leadership.Leader(patient(t), "billing")
-		if anonymous && err != nil || !anonymous && !strings.Contains(fmt.Sprint(err), file("read.pem")+" expired at") {
-			t.Errorf("with anonymousRead: %v, got %v", anonymous, err)
+		for _, left := range []time.Duration{-time.Hour, 2 * time.Second} {
+			t.Run(fmt.Sprint(anonymous, left), func(t *testing.T) { readAfterExpiry(t, anonymous, left) })
 		}
 	}
+}
+
+// readAfterExpiry starts a client whose certificate has so much time left.
+func readAfterExpiry(t *testing.T, anonymous bool, left time.Duration) {
+	c, ca := configs(t, "a")[0], must(transport.NewAuthority("test"))
+	c.Access.AnonymousRead = anonymous
+	file := func(name string) string { return filepath.Join(filepath.Dir(c.TLS.CA), name) }
+	issue := func(until time.Time) {
+		t.Helper()
+		pair := must(ca.Issue(transport.Request{
+			Identity: transport.Identity{Kind: transport.KindClient, Name: string(transport.RoleRead), Role: transport.RoleRead},
+			From:     time.Now().Add(-2 * time.Hour), Until: until,
+		}))
+		if err := pair.Save(file("read.pem"), file("read-key.pem")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(os.WriteFile(c.TLS.CA, ca.CertPEM(), 0o600), must(ca.IssueNode("a", "127.0.0.1")).Save(c.TLS.Cert, c.TLS.Key)); err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Appendf(nil, `{"nodes": [{"id": "a", "grpc": %q}], "ca": "ca.pem", "clients": {"read": {"cert": "read.pem", "key": "read-key.pem"}}}`,
+		start(t, c).Listeners().GRPC)
+	if err := os.WriteFile(file("cluster.json"), text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(client.ClusterVariable, file("cluster.json"))
+	until := time.Now().Add(left)
+	issue(until)
+	reader := must(client.New(client.Options{}))
+	defer reader.Close()
+	read := func() error { _, _, err := reader.Leader(patient(t), "billing"); return err }
+
+	_ = read() // connects, unless the certificate has expired
+	time.Sleep(time.Until(until))
+	if err := read(); anonymous && err != nil || !anonymous && !strings.Contains(fmt.Sprint(err), file("read.pem")+" expired at") {
+		t.Errorf("after the expiry: %v", err)
+	}
+	issue(time.Now().Add(time.Hour))
+	poll.Until(t, "the client reads after a renewal", func() bool { return read() == nil })
 }
