@@ -17,3 +17,13 @@ func TestAServiceThatExitsAfterASignalToStopHasNotFailed(t *testing.T) {
 		}
 	}
 }
+
+// A service manager may signal the command before this process.
+func TestAServiceThatSIGTERMHasEndedHasNotFailed(t *testing.T) {
+	for code, stops := range map[int]bool{143: true, 1: false, 137: false, 139: false} {
+		l := &leading{job: &Job{}, child: &child{orders: make(chan order, 1)}}
+		if l.heed(report{Ended: true, Code: code}); l.askedToStop() != stops {
+			t.Errorf("exit code %d counts as a requested stop: %t", code, !stops)
+		}
+	}
+}

@@ -179,8 +179,11 @@ func (l *leading) lose(why error) (handover bool) {
 	return true
 }
 
-// askedToStop reports whether a signal, a handover or the loss of the leadership came before the command's exit.
-func (l *leading) askedToStop() bool { return l.interrupted != nil || l.lost != nil }
+// askedToStop reports whether a signal, a handover or the loss of the leadership came before the command's exit. A service manager
+// may send SIGTERM to the command first.
+func (l *leading) askedToStop() bool {
+	return l.interrupted != nil || l.lost != nil || l.ended && l.code == 128+int(syscall.SIGTERM)
+}
 
 // verdict is what the job comes to.
 func (l *leading) verdict() (int, error) {
