@@ -90,9 +90,12 @@ func (p *quicPath) doubt() {
 }
 
 // forgetDecline is called when TCP cannot connect. HTTP/3 may then be the only way to the server, or the server
-// has declined because it was stopping.
+// has declined because it was stopping. So the next attempt is not delayed, and cannot be declined.
 func (p *quicPath) forgetDecline() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.declinedUntil = time.Time{}
+	if time.Now().Before(p.declinedUntil) {
+		p.declinedUntil = time.Time{}
+		p.insists.Store(true)
+	}
 }

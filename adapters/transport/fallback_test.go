@@ -70,6 +70,29 @@ func TestADeclinedClientWithoutTCPTriesAgain(t *testing.T) {
 	})
 }
 
+func TestABusyServerAcceptsAClientWhoseTCPFails(t *testing.T) {
+	s := newSite(t)
+	s.grpc = NewGRPCFront(s.options(Limits{HandshakeTimeout: time.Hour}))
+	testpb.RegisterTestServiceServer(s.grpc.Server(), &testService{unary: tellsProtocol})
+	for range maxBacklog + 1 {
+		s.grpc.admission.enter(&net.TCPAddr{}, func() {})
+	}
+	ports := s.listen()
+	ports.TCP.Close()
+	elsewhere, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ports.TCP = elsewhere
+	go func() { s.served <- s.grpc.Serve(ports) }()
+	t.Cleanup(s.stop)
+	c, _ := s.countingChannel(PreferHTTP3, patience)
+	poll.Within(t, patience, "a call over HTTP/3 succeeds", func() bool {
+		r, _ := testpb.NewTestServiceClient(c).UnaryCall(patient(t), &testpb.SimpleRequest{})
+		return r.GetOauthScope() == HTTP3
+	})
+}
+
 // A slow or distant server misses the head start, and is even slower over TCP.
 func TestALateQUICHandshakeStillServesTheCall(t *testing.T) {
 	s := newSite(t)
