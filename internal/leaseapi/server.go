@@ -58,7 +58,7 @@ type Node interface {
 
 // Server answers the Lease API for one node. It is safe for concurrent use.
 //
-// docs/build/kubernetes.md lists the main differences from kube-apiserver. These are the others:
+// docs/reference/api.md lists the main differences from kube-apiserver. These are the others:
 //   - The server reads JSON, YAML and protobuf, but answers in JSON. A node that cannot serve closes the connection.
 //   - Only members can hold a Lease. Administrators can also create, label and delete Leases.
 //   - An identity must not contain control characters. A patch that grows a Lease beyond 64 KiB gets 422.

@@ -11,7 +11,7 @@ import (
 )
 
 // difference is a request that kube-apiserver and this server may answer with different status codes. Its name begins a
-// row in docs/build/kubernetes.md.
+// row in docs/reference/api.md.
 type difference struct {
 	name            string
 	reference, ours int
@@ -55,11 +55,11 @@ var differences = []difference{
 
 // checkDifferences checks that each listed difference exists and is documented.
 func checkDifferences(t *testing.T, ours, reference *apiServer) {
-	page, err := os.ReadFile("../../docs/build/kubernetes.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	must(t, err)
 	for i, d := range differences {
 		if row := fmt.Sprintf("\n%s | %d | %d |", d.name, d.reference, d.ours); !strings.Contains(string(page), row) {
-			t.Errorf("docs/build/kubernetes.md has no row %q", row)
+			t.Errorf("docs/reference/api.md has no row %q", row)
 		}
 		leases := leasesIn(fmt.Sprint("difference-", i))
 		holders := []string{"a", "", "b"}
