@@ -16,6 +16,7 @@ func tryUnproven(l Loads, workers []*bin, band float64) {
 		}
 		for n := min(firstStep, to.room); n > 0 && !to.waits; n-- {
 			if from, s := smallestFor(to, l, workers, band); from != nil {
+				s.loading = s.loading && l.Shards[s.number].FormerOwner == to.name // a former shard returns after its load
 				from.give(to, s)
 			}
 		}
@@ -39,11 +40,13 @@ func tryOtherShards(l Loads, workers []*bin, band float64, wanted map[int]string
 }
 
 // smallestFor returns a worker's smallest former shard, or else the smallest shard of the workers that are over band above it.
-// Shards that could not be prepared come last.
+// Of those, it prefers the unopened shards of a failover. Shards that could not be prepared come last.
 func smallestFor(to *bin, l Loads, workers []*bin, band float64) (giver *bin, best item) {
-	const own, ownButLoading, foreign = 0, 1, 2
+	const own, ownButLoading, unopened, foreign = 0, 1, 2, 3
 	rank := func(s item) int {
 		switch {
+		case l.Shards[s.number].FormerOwner != to.name && s.unassigned:
+			return unopened
 		case l.Shards[s.number].FormerOwner != to.name:
 			return foreign
 		case s.loading:
@@ -53,7 +56,7 @@ func smallestFor(to *bin, l Loads, workers []*bin, band float64) (giver *bin, be
 	}
 	for _, from := range workers {
 		for _, s := range from.shards {
-			due := !from.unproven && len(from.shards) > 1 && (rank(s) != foreign || !s.loading && from.level()-to.level() > band)
+			due := !from.unproven && len(from.shards) > 1 && (rank(s) < unopened || (!s.loading || s.unassigned) && from.level()-to.level() > band)
 			if due && (giver == nil || cmp.Or(s.failedPrepares-best.failedPrepares, rank(s)-rank(best), compareItems(s, best)) < 0) {
 				giver, best = from, s
 			}

@@ -26,6 +26,19 @@ var balanced = []situation{
 		limits: row{stuck: 1}},
 	{name: "balance-slow-survivor", shards: 64, coordinator: true, settles: true, script: slowSurvivor,
 		limits: row{unserved: 250, served: 30}},
+	{name: "balance-hung-survivor", shards: 48, coordinator: true, script: hungSurvivor, limits: row{stuck: 6}},
+}
+
+// hungSurvivor gives eight shards of a dead worker to one that hangs. A replacement's first step can take two of them.
+func hungSurvivor(s *service) {
+	hung := s.start("hung", program{load: s.duringFault(hangs), atOnce: 1})
+	old := s.running(2, program{load: quick})
+	s.beginFault()
+	kill(old[1])
+	time.Sleep(15 * time.Second)
+	s.start("new", program{load: quick})
+	s.endFault(time.Minute)
+	kill(hung)
 }
 
 // slowSurvivor gives a dead worker's shards to a quick and a slow one. A replacement arrives while the slow one's loads are queued.

@@ -19,7 +19,7 @@ import (
 var deployments = []situation{
 	{name: "deployment", shards: 128, script: updateAsPrinted(false), limits: row{down: 32, most: 40, interrupted: 0}},
 	{name: "deployment-prepare", shards: 128, script: updateAsPrinted(true), limits: row{unserved: 14, most: 40}},
-	{name: "deployment-coordinator", shards: 128, coordinator: true, script: updateAsPrinted(false), limits: row{down: 32, most: 40, interrupted: 4}},
+	{name: "deployment-coordinator", shards: 128, coordinator: true, script: updateAsPrinted(false), limits: row{down: 32, most: 40, unserved: 3000, interrupted: 4 * firstStep}},
 }
 
 func updateAsPrinted(prepares bool) func(*service) {
