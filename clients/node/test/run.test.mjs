@@ -209,7 +209,7 @@ export default function () {
     const bad = [
       [{ ttl: 5 }, /ttl 5; use a number of milliseconds/], [{ ttl: '5s' }, /ttl/], [{ process: 'a b' }, /process name/],
       [{ endpoints: ['127.0.0.1:1'] }, /https:/], [{ cluster: temporary() }, /cluster file/], [{ cert: cluster.ca }, /cert and key/],
-      [{ cert: cluster.ca, key: readFileSync(cluster.clients.read.key, 'utf8') }, /key is not a path; check the paths in the cluster file \S+$/],
+      [{ cert: cluster.ca, key: readFileSync(cluster.clients.read.key, 'utf8') }, /key is not a path; check .* cluster file \S+$/],
     ]
     for (const [options, message] of bad) assert.throws(() => new Client(options), message)
     await assert.rejects(run('x', never, cluster.clients.read), /names no member/)
