@@ -14,6 +14,9 @@ var balanced = []situation{
 		limits: row{loads: 22.0 / 64, interrupted: 0}},
 	{name: "balance-two-large-prepares", shards: 64, coordinator: true, settles: true, script: twoLargePrepares,
 		limits: row{loads: 24.0 / 64, unserved: 3, even: 70}},
+	{name: "balance-failing-prepares", shards: 64, coordinator: true, script: fourFailingPrepares, limits: row{even: 60}},
+	{name: "balance-restart-in-outage", shards: 64, coordinator: true, settles: true, script: restartDuringOutage,
+		limits: row{unserved: 3, even: 60}},
 	{name: "balance-gained-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs}),
 		limits: row{stuck: firstStep, bad: firstStep}},
 	{name: "balance-prepare-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs, prepares: true}),
@@ -69,6 +72,28 @@ func twoLargePrepares(s *service) {
 	}}
 	s.running(2, p)
 	s.start("new", p)
+}
+
+// fourFailingPrepares adds a third worker, whose Prepare always fails for the first four shards.
+func fourFailingPrepares(s *service) {
+	s.running(2, program{load: quick, prepares: true})
+	s.start("new", program{prepares: true, load: func(ctx context.Context, shard int) error {
+		if shard < 4 {
+			return fails(ctx, shard)
+		}
+		return quick(ctx, shard)
+	}})
+}
+
+// restartDuringOutage stops a worker, and starts it again when the database is down.
+func restartDuringOutage(s *service) {
+	p := program{load: s.duringFault(fails), prepares: true}
+	w := s.running(4, p)[1]
+	stop(w)
+	time.Sleep(3 * time.Second)
+	s.beginFault()
+	s.start(w.name, p)
+	s.endFault(time.Minute)
 }
 
 // joinsBesideHung adds a broken and a healthy worker to one. The broken worker's share must not stay with the old one.

@@ -19,6 +19,8 @@ var outages = []situation{
 		limits: row{retry: 5, served: 5.2}},
 	{name: "database-down-prepare", shards: 64, script: scaleUpDuringOutage(true, 150*time.Second),
 		limits: row{stuck: 0, even: 60}},
+	{name: "scale-up-after-outage", shards: 64, settles: true, script: scaleUpAfterOutage,
+		limits: row{unserved: 3, loads: 0.45, even: 10}},
 	{name: "poisoned-shard", shards: 64, short: true, script: poisonedShard,
 		limits: row{retry: 5, served: 5.2, stuck: 1}},
 	// A worker that kept its 16 shards would cost 1,150 and 1,920 shard-seconds.
@@ -49,6 +51,13 @@ func scaleUpDuringOutage(prepares bool, outage time.Duration) func(*service) {
 		s.startAll("new", 2, p)
 		s.endFault(outage)
 	}
+}
+
+// scaleUpAfterOutage adds two workers to four. An earlier Prepare has failed for every shard of the oldest two.
+func scaleUpAfterOutage(s *service) {
+	scaleUpDuringOutage(true, 150*time.Second)(s)
+	s.settle()
+	s.startAll("later", 2, program{load: quick, prepares: true})
 }
 
 // poisonedShard lets one shard fail at every worker. Meanwhile, a worker dies and is replaced.
