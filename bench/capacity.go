@@ -36,6 +36,7 @@ func capacity(b *bench) {
 	}{
 		{"members", [2]int{1000, 3000}, (*costs).members},
 		{"scopes", [2]int{20_000, 60_000}, (*costs).scopes},
+		{"jobs", [2]int{20_000, 60_000}, (*costs).jobs},
 		{"subscribers", [2]int{500, 1500}, (*costs).subscribers},
 		{"handovers", [2]int{4000, 12_000}, (*costs).elections},
 	}
@@ -106,6 +107,16 @@ func (c *costs) scopes() {
 	}
 	c.bench.settle()
 	c.addMemory("scope")
+}
+
+// jobs runs each job in a new scope. Several members share them, to stay within limits.scopesPerMember.
+func (c *costs) jobs() {
+	const members = 4
+	for i := range members {
+		once(c.bench.defaultClient(c.cluster.pass(fmt.Sprint("jobs-", i), 0))).batch(c.n/members, 100)
+	}
+	c.bench.settle()
+	c.addMemory("job")
 }
 
 // leadAll starts a member and waits until it leads the n scopes of a prefix.

@@ -41,7 +41,7 @@ var rows = []row{
 	{"mesh", "100 routing workers with 4,096 shards recover from five triggers of overload; see -mesh-*", mesh},
 	{"fleet", "500 workers with 10,000 shards start, outlast a pause, and lose a third; see -mesh-*", fleet},
 	{"steady", "CPU and memory without elections, by scopes and by members", steady},
-	{"capacity", "the cost of a member, a scope, a subscriber and an election, each at two sizes", capacity},
+	{"capacity", "the cost of a member, a scope, a job, a subscriber and an election, each at two sizes", capacity},
 	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
 	{"direct", "copies that share only PostgreSQL, beside an advisory lock", onPostgres(directMode)},
 	{"trips", "round trips of jobs in direct mode, in each language and of omnirelay run, beside an advisory lock", onPostgres(jobTrips)},
