@@ -1,10 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -68,8 +71,12 @@ func proofOf(o *Options) (func() *tls.Config, *transport.Certificates, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	var warned atomic.Value // the latest reason
 	return func() *tls.Config {
-		if o.withheld(certificates) != "" {
+		if why := o.withheld(certificates); why != "" {
+			if warned.Swap(why) != why {
+				cmp.Or(o.Logger, slog.Default()).Warn("reading without the certificate under clients.read", "reason", why)
+			}
 			return anonymous()
 		}
 		return onlyCluster(certificates.Client(""), o.Cluster)

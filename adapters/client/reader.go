@@ -19,7 +19,7 @@ func (o *Options) useReader(c *Cluster) (lack string) {
 	}
 	files := transport.Files{CA: c.CA, Cert: reader.Cert, Key: reader.Key}
 	if err := checkCredential(files, reader.TokenFile); err != nil {
-		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v", c.Path, err)
+		return fmt.Sprintf("the cluster file %s has no clients.member, and its clients.read is unusable: %v; repair it and restart this program", c.Path, err)
 	}
 	o.TLS, o.TokenFile, o.usesReader = files, reader.TokenFile, true
 	return fmt.Sprintf("the cluster file %s has a credential only for reading; add clients.member to lead a scope or run a job", c.Path)

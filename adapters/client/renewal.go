@@ -34,7 +34,7 @@ const (
 	warnOfTrialEvery  = time.Hour
 )
 
-var errRenewed = status.Error(codes.Unavailable, "the client's certificate was renewed; reconnect")
+var errRenewed = status.Error(codes.Unavailable, "the client's certificate was renewed or has expired; reconnect")
 
 // renewal decides when a client's connections are replaced. Each message that a member sends makes it check.
 type renewal struct {

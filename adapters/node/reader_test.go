@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -99,7 +100,9 @@ func readAfterExpiry(t *testing.T, anonymous bool, left time.Duration) {
 	t.Setenv(client.ClusterVariable, file("cluster.json"))
 	until := time.Now().Add(left)
 	issue(until)
-	reader := must(client.New(client.Options{}))
+	logged := must(os.Create(file("reader.log")))
+	defer logged.Close()
+	reader := must(client.New(client.Options{Logger: slog.New(slog.NewTextHandler(logged, nil))}))
 	defer reader.Close()
 	read := func() error { _, _, err := reader.Leader(patient(t), "billing"); return err }
 
@@ -107,6 +110,9 @@ func readAfterExpiry(t *testing.T, anonymous bool, left time.Duration) {
 	time.Sleep(time.Until(until))
 	if err := read(); anonymous && err != nil || !anonymous && !strings.Contains(fmt.Sprint(err), file("read.pem")+" expired at") {
 		t.Errorf("after the expiry: %v", err)
+	}
+	if text := string(must(os.ReadFile(logged.Name()))); strings.Count(text, "reading without the certificate") != 1 {
+		t.Errorf("want one warning of the expiry, got:\n%s", text)
 	}
 	issue(time.Now().Add(time.Hour))
 	poll.Until(t, "the client reads after a renewal", func() bool { return read() == nil })

@@ -46,7 +46,7 @@ certificate's SPIFFE id, or its subject if it has none.`,
 		"  omnirelay cert show tls/*.pem", showCertificates)
 	for cmd, valid := range map[*cobra.Command]string{ca: days(transport.AuthorityValidity), issue: days(transport.CertificateValidity), rotate: ""} {
 		cmd.Flags().StringVar(&c.Dir, "dir", ".", "directory of the CA and the certificates; cert ca creates it")
-		cmd.Flags().String("valid", valid, "lifetime of the certificate, such as 30d or 12h")
+		cmd.Flags().String("valid", valid, "lifetime of the certificate, such as 30d or 12h; at least 1m")
 	}
 	ca.Flags().BoolVar(&c.Force, "force", false, "overwrite existing files")
 	issue.Flags().AddFlag(ca.Flag("force"))
