@@ -31,6 +31,6 @@ func (a Advisor) failingOutage(scopesAre string, f *controlpb.FailingScopes, now
 		what += fmt.Sprintf(", and %s attempts in a row have failed", number(f.GetAttempts()))
 	}
 	todo := "read the leaders' logs, and repair the cause or roll them back; " +
-		a.command("mesh", "leaders", "explain", "--scope", f.GetExamples()[0]) + " names the latest leader"
+		a.command("mesh", "leaders", "explain", "--scope", f.GetExamples()[0]) + " names the latest leader; a crash loop ends when a leader lasts a minute"
 	return outage{Trouble{what, todo}, int(f.GetCount())}
 }

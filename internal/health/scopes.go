@@ -121,6 +121,7 @@ func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
 		t.Todo = a.command("mesh", "leaders", "explain", "--scope", first.GetId()) + " says why each candidate is not elected"
 	case len(scopes) == 1:
 		t.Todo = "start a candidate, or run the job again (" + a.command("jobs", "list") + " shows an interrupted run); " +
+			a.command("mesh", "leaders", "explain", "--scope", first.GetId()) + " says why its last leader left; " +
 			"if the scope is no longer needed, run " + a.command("mesh", "scopes", "retire", first.GetId())
 	default:
 		t.What = subject(ids(scopes), "has", "have") + " no leader: they have no candidates"
