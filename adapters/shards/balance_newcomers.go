@@ -73,8 +73,9 @@ func returnToOwners(l Loads, workers []*bin, limit float64) {
 	}
 	for _, from := range workers {
 		for _, s := range slices.Clone(from.shards) {
-			to := byName[l.Shards[s.number].FormerOwner]
-			if to != nil && to != from && to.room > 0 && s.failedPrepares == 0 && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
+			shard := l.Shards[s.number]
+			to := byName[shard.FormerOwner]
+			if to != nil && to != from && to.room > 0 && !shard.FailedSlowly && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
 				from.give(to, s)
 			}
 		}

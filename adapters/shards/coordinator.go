@@ -78,6 +78,9 @@ type Shard struct {
 	// FailedPrepares counts the assignments of the shard whose Prepare has failed or timed out. It is reset when the shard
 	// moves, when the worker that failed last is gone, and an hour after that failure.
 	FailedPrepares int
+	// FailedSlowly is true if the last of those failed only after [core.SlowOpening], as in a timeout. A quicker failure may have
+	// been an outage, and is cheap to try again.
+	FailedSlowly bool
 }
 
 // assignee also accepts a Shard in which only Assigned is set.
@@ -229,6 +232,7 @@ func (c *Coordinator) record(workers map[string]*worker, scopes map[string]*cont
 		known := h.measure(shard, uint64(owner.GetFenceToken()), c.workers[owner.GetProcess()], workers[owner.GetProcess()])
 		h.follow(scope, s, workers, now)
 		s.Load, s.Opening, s.FailedPrepares = h.load.value, s.Opening || !known, h.failedPrepares
+		s.FailedSlowly = h.failedPrepares > 0 && h.failedSlowly
 		l.Shards[shard] = s
 	}
 	if !c.counted {

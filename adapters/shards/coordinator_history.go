@@ -24,6 +24,7 @@ type history struct {
 	took     time.Duration // its last successful load
 
 	failedPrepares  int
+	failedSlowly    bool
 	prepareFailedAt time.Time
 	prepareFailedBy string // the worker, which may have been the cause
 }
@@ -58,6 +59,7 @@ func (h *history) follow(scope *controlpb.Scope, s Shard, workers map[string]*wo
 	case owner != nil && owner.GetProcess() == h.loader:
 		h.took = now.Sub(h.began)
 	}
+	slow := h.loader != "" && now.Sub(h.began) >= core.SlowOpening
 	if retried := elected && !h.unserved.IsZero(); retried || loader != h.loader {
 		h.loader, h.began = loader, now
 	}
@@ -71,6 +73,7 @@ func (h *history) follow(scope *controlpb.Scope, s Shard, workers map[string]*wo
 	}
 	if unmet == "unprepared" && h.unmet != unmet {
 		h.failedPrepares, h.prepareFailedAt, h.prepareFailedBy = h.failedPrepares+1, now, s.Assignee
+		h.failedSlowly = slow
 	}
 	h.fence, h.unmet = uint64(owner.GetFenceToken()), unmet
 }

@@ -16,7 +16,8 @@ var balanced = []situation{
 		limits: row{loads: 24.0 / 64, unserved: 3, even: 70}},
 	{name: "balance-failing-prepares", shards: 64, coordinator: true, script: fourFailingPrepares, limits: row{even: 60}},
 	{name: "balance-restart-in-outage", shards: 64, coordinator: true, settles: true, script: restartDuringOutage,
-		limits: row{unserved: 3, even: 60}},
+		limits: row{unserved: 3, even: 60, moved: 8}},
+	{name: "balance-restart-large-prepares", shards: 64, coordinator: true, script: restartWithLargeShards, limits: row{even: 80}},
 	{name: "balance-gained-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs}),
 		limits: row{stuck: firstStep, bad: firstStep}},
 	{name: "balance-prepare-hangs", shards: 64, coordinator: true, script: joinsBesideHung(program{load: hangs, prepares: true}),
@@ -94,6 +95,26 @@ func restartDuringOutage(s *service) {
 	s.beginFault()
 	s.start(w.name, p)
 	s.endFault(time.Minute)
+}
+
+// restartWithLargeShards restarts a worker whose Prepare then times out for four of its former shards.
+func restartWithLargeShards(s *service) {
+	w, large := s.running(4, program{load: quick, prepares: true})[1], map[int]bool{}
+	s.locked(func() {
+		for shard := 0; len(large) < 4; shard++ {
+			if w.held[shard] {
+				large[shard] = true
+			}
+		}
+	})
+	stop(w)
+	time.Sleep(3 * time.Second)
+	s.start(w.name, program{prepares: true, load: func(ctx context.Context, shard int) error {
+		if large[shard] {
+			return sleep(ctx, 35*time.Second)
+		}
+		return quick(ctx, shard)
+	}})
 }
 
 // joinsBesideHung adds a broken and a healthy worker to one. The broken worker's share must not stay with the old one.
