@@ -183,9 +183,11 @@ func (b *bench) run(d time.Duration) {
 }
 
 // turn runs the drive until it would sleep. A drive that never sleeps would keep a processor
-// busy, and would stop the simulator's time.
+// busy, and would stop the simulator's time. A lone node commits in no time here, so it may go on
+// while its queue of vacancies shrinks.
 func (n *benchNode) turn() {
-	for range 16 {
+	_, _, fewest := n.replica.Registry().Count()
+	for spins := 0; spins < 16; spins++ {
 		if err := n.drive.Turn(); err != nil && n.mayHalt {
 			n.down, n.halted = true, err
 			return
@@ -194,6 +196,9 @@ func (n *benchNode) turn() {
 		}
 		if len(n.inbox) > 0 || n.drive.Deadline() > n.b.now {
 			return
+		}
+		if _, _, vacant := n.replica.Registry().Count(); vacant < fewest {
+			fewest, spins = vacant, 0
 		}
 	}
 	n.b.t.Fatalf("node %d spins at %v: its deadline is %v", n.id, n.b.now, n.drive.Deadline())
