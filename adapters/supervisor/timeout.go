@@ -50,7 +50,8 @@ func (j *Job) finishTry(ctx context.Context, deadline time.Time, early <-chan ex
 	if len(early) > 0 {
 		known = <-early
 	}
-	patience := max(askAfter, min(known.took*3/2, overtime.Silence), time.Until(deadline)+askBefore-j.WaitFor)
+	unasked := min(askBefore-j.WaitFor, overtime.Silence) // a short timeout has left less time for the early question
+	patience := max(askAfter, min(known.took*3/2, overtime.Silence), time.Until(deadline)+unasked)
 	if known.why.Obstacle == client.Unreachable && !overtime.EndWait(j.Client, j.Scope.ID) { // it has connected since, at an unknown distance
 		patience = max(patience, overtime.Silence)
 	}

@@ -26,9 +26,8 @@ func (f *fleet) openFor(run *meshrun.Run) *client.Client {
 	return c
 }
 
-// giveUp is a start of omnirelay run that ends after 3 s without running its command. opened is called once the store is open.
-func (f *fleet) giveUp(ttl time.Duration, bySignal bool, opened func()) (err error) {
-	const after = 3 * time.Second
+// giveUp is a start of omnirelay run that ends after a time without running its command. opened is called once the store is open.
+func (f *fleet) giveUp(ttl, after time.Duration, bySignal bool, opened func()) (err error) {
 	run := &meshrun.Run{Job: onlyOnce, TTL: ttl, Timeout: after, Note: func(string) {}, Hint: func(...string) string { return "" }}
 	signals, began := make(chan os.Signal, 1), time.Now()
 	if bySignal {
@@ -50,8 +49,21 @@ func TestARunGivesUpInTimeWhileTheStoreHangs(t *testing.T) {
 		for _, from := range []time.Duration{0, time.Second, 2900 * time.Millisecond} {
 			withFleet(t, func(f *fleet) {
 				f.holdKey("other")
-				if f.giveUp(0, bySignal, func() { time.AfterFunc(from, func() { f.Set(memstore.Silent) }) }) == nil {
+				if f.giveUp(0, 3*time.Second, bySignal, func() { time.AfterFunc(from, func() { f.Set(memstore.Silent) }) }) == nil {
 					f.Error("it reported a success")
+				}
+			})
+		}
+	}
+}
+
+func TestARunWithAShortTimeoutGivesUpInTimeWhileTheStoreHangs(t *testing.T) {
+	for timeout := 50 * time.Millisecond; timeout < 1200*time.Millisecond; timeout += 200 * time.Millisecond {
+		for _, from := range []time.Duration{0, timeout / 3} {
+			withFleet(t, func(f *fleet) {
+				f.holdKey("other")
+				if f.giveUp(0, timeout, false, func() { time.AfterFunc(from, func() { f.Set(memstore.Silent) }) }) == nil {
+					f.Errorf("timeout %v: it reported a success", timeout)
 				}
 			})
 		}
@@ -62,7 +74,7 @@ func TestARunThatCannotWaitForARestartNamesItsSettings(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		f.near(client.Options{}).exit()
 		f.restart(0, nil)
-		if err := f.giveUp(12*time.Second, false, func() {}); err == nil || !strings.Contains(err.Error(), "12s for old leases to end; set the timeout (--timeout)") {
+		if err := f.giveUp(12*time.Second, 3*time.Second, false, func() {}); err == nil || !strings.Contains(err.Error(), "12s for old leases to end; set the timeout (--timeout)") {
 			f.Errorf("got %v", err)
 		}
 	})
