@@ -58,11 +58,26 @@ func (s *server) MonotonicOnly() bool { return s.monotonic }
 
 // Watch serves [stores.Log.Watch].
 func (s *server) Watch(ctx context.Context, changed func()) {
-	subscription := s.client.Subscribe(ctx, s.channel())
-	context.AfterFunc(ctx, func() { _ = subscription.Close() })
-	for news := range subscription.ChannelWithSubscriptions() {
-		if m, ok := news.(*redis.Message); !ok || m.Payload != s.name {
-			changed()
+	// The subscription's handshakes ignore a cancellation and block its Close, so Watch must wait for neither.
+	subscribed := make(chan (<-chan any), 1)
+	go func() {
+		subscription := s.client.Subscribe(ctx, s.channel())
+		context.AfterFunc(ctx, func() { _ = subscription.Close() })
+		subscribed <- subscription.ChannelWithSubscriptions()
+	}()
+	var all <-chan any
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case all = <-subscribed:
+		case news, open := <-all:
+			if !open {
+				return
+			}
+			if m, ok := news.(*redis.Message); !ok || m.Payload != s.name {
+				changed()
+			}
 		}
 	}
 }

@@ -3,8 +3,10 @@
 package redis
 
 import (
+	"context"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +63,28 @@ func TestLateAnswerKeepsTheConnection(t *testing.T) {
 	poll.Until(t, "an answer over the old connection", func() bool {
 		return do(s, &store.Call{Confirm: &store.Confirm{}}).Status == store.OK
 	})
+}
+
+func TestWatchEndsDuringAnUnansweredHandshake(t *testing.T) {
+	t.Parallel()
+	proxy, err := storeserver.NewProxy(startServer(t).Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer proxy.Close()
+	s := openDirect(t, "redis://"+proxy.Address())
+	proxy.Hold(true)
+	before := proxy.Held()
+	ctx, cancel := context.WithCancel(t.Context())
+	var ended atomic.Bool
+	go func() {
+		s.Watch(ctx, func() {})
+		_ = s.Close()
+		ended.Store(true)
+	}()
+	poll.Until(t, "the handshake has begun", func() bool { return proxy.Held() > before })
+	cancel()
+	poll.Until(t, "the watch has ended, and the log is closed", ended.Load)
 }
 
 func TestFirstCallAfterAnOutageSucceeds(t *testing.T) {
