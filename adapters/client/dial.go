@@ -29,6 +29,21 @@ type Dialer func(endpoint string) (Conn, error)
 
 // newDialer connects over HTTP/3 where that works, else HTTP/2.
 func newDialer(o *Options, holdsLease func() bool, contact *overtime.Contact) (Dialer, error) {
+	dial, err := credentialDialer(o, holdsLease, contact)
+	if err != nil || !o.usesReader {
+		return dial, err
+	}
+	bare := *o
+	bare.TLS, bare.TokenFile = transport.Files{CA: o.TLS.CA}, ""
+	anonymous, err := credentialDialer(&bare, holdsLease, contact)
+	if err != nil {
+		return nil, err
+	}
+	return dial.orAnonymous(anonymous, o.Logger), nil
+}
+
+// credentialDialer presents the credential in o, if there is one.
+func credentialDialer(o *Options, holdsLease func() bool, contact *overtime.Contact) (Dialer, error) {
 	proof, certificates, err := proofOf(o)
 	if err != nil {
 		return nil, fmt.Errorf("tls: %w", err)

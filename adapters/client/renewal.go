@@ -15,7 +15,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // A node refuses a connection's calls once the certificate of its handshake has expired, even if the files were
@@ -144,8 +143,7 @@ func (r *renewal) callOnce(ctx context.Context, endpoint string) error {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	_, err = controlpb.NewLeadershipMeshServiceClient(conn).ListNodes(ctx, &controlpb.ListNodesRequest{})
-	return err
+	return tryRead(ctx, conn)
 }
 
 // follow keeps checking for a renewal until ctx ends. A router or watcher may send nothing for weeks.

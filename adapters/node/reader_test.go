@@ -74,6 +74,28 @@ func TestAnExpiredReaderIsNotPresented(t *testing.T) {
 	}
 }
 
+func TestARefusedReaderReadsAnonymously(t *testing.T) {
+	for _, anonymous := range []bool{true, false} {
+		for name, entry := range map[string]string{"token": `"tokenFile": "stale"`, "other CA": `"cert": "read.pem", "key": "read-key.pem"`} {
+			t.Run(fmt.Sprint(name, " ", anonymous), func(t *testing.T) {
+				c := configs(t, "a")[0]
+				c.Access.AnonymousRead = anonymous
+				file := func(name string) string { return filepath.Join(filepath.Dir(c.TLS.CA), name) }
+				text := fmt.Appendf(nil, `{"nodes": [{"id": "a", "grpc": %q}], "ca": "ca.pem", "clients": {"read": {%s}}}`, start(t, c).Listeners().GRPC, entry)
+				if err := errors.Join(os.WriteFile(file("cluster.json"), text, 0o600), os.WriteFile(file("stale"), []byte("a.b.c"), 0o600),
+					must(must(transport.NewAuthority("test")).IssueClient(transport.RoleRead)).Save(file("read.pem"), file("read-key.pem"))); err != nil {
+					t.Fatal(err)
+				}
+				t.Setenv(client.ClusterVariable, file("cluster.json"))
+				_, _, err := leadership.Leader(patient(t), "billing")
+				if anonymous != (err == nil) || !anonymous && name == "token" && !strings.Contains(err.Error(), file("stale")) {
+					t.Errorf("got %v", err)
+				}
+			})
+		}
+	}
+}
+
 // readAfterExpiry starts a client whose certificate has so much time left.
 func readAfterExpiry(t *testing.T, anonymous bool, left time.Duration) {
 	c, ca := configs(t, "a")[0], must(transport.NewAuthority("test"))
