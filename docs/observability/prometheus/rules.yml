@@ -12,9 +12,12 @@ groups:
       - record: leadership:node_ready:max
         expr: max by (job, instance) (mesh_leadership_ready or 0 * up{job=~"(leadership|leaderd).*"})
       # The nodes that have not been ready for a whole minute. A rolling restart takes longer, but none of its nodes does.
+      # Nodes that fail in turn count once the cluster has lacked some node for five minutes.
       - record: leadership:nodes_not_ready:for1m
         expr: >-
-          sum by (job) (
+          (count by (job) (leadership:node_ready:max == 0)
+          and max_over_time(leadership:nodes_ready:share[5m]) < 1 and leadership:nodes_ready:share offset 5m < 1)
+          or sum by (job) (
           max_over_time(leadership:node_ready:max[1m]) + leadership:node_ready:max + leadership:node_ready:max offset 1m == bool 0
           or 0 * leadership:node_ready:max)
       # The registrar reports on every voter, so this needs no target for the lost one.

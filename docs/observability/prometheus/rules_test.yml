@@ -266,6 +266,26 @@ tests:
         expr: ALERTS{alertname="LeadershipNodeNotReady"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipNodeNotReady", alertstate="firing", job="leadership", severity="warning"}', value: 1}]
 
+  - name: nodes that are not ready in turn
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_ready{job="leadership", instance="a"}'
+        values: '1x3 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 1x10'
+      - series: 'mesh_leadership_ready{job="leadership", instance="b"}'
+        values: '1x5 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 1x10'
+      - series: 'mesh_leadership_ready{job="leadership", instance="c"}'
+        values: '1x7 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 0x1 1x3 1x10'
+    promql_expr_test:
+      - eval_time: 5m
+        expr: ALERTS{alertname="LeadershipNodeNotReady"}
+        exp_samples: []
+      - eval_time: 8m
+        expr: ALERTS{alertname="LeadershipNodeNotReady"}
+        exp_samples: [{labels: 'ALERTS{alertname="LeadershipNodeNotReady", alertstate="firing", job="leadership", severity="warning"}', value: 1}]
+      - eval_time: 10m
+        expr: ALERTS{alertname="LeadershipNodeNotReady"}
+        exp_samples: []
+
   - name: LeadershipRegistrarChanges
     interval: 15s
     input_series:
