@@ -268,7 +268,7 @@ func (m *keeperMachine) judge(t *rapid.T, d *logpb.KeeperDecision) {
 	}
 	m.decided = d.Number
 	quiet, counted := m.silent(t, id)
-	if told := time.Duration(d.SilentNs); d.Kind != logpb.KeeperDecision_KIND_CANCEL && told < counted {
+	if reported := time.Duration(d.SilentNs); d.Kind != logpb.KeeperDecision_KIND_CANCEL && reported < counted {
 		t.Fatalf("%s: silent for %v", storyKeeperDecision(d), counted)
 	}
 	switch d.Kind {

@@ -42,11 +42,11 @@ func TestKeeperStories(t *testing.T) {
 				t.Fatalf("unknown directive %q", d.Cmd)
 			}
 			s.t = t
-			s.told.Reset()
+			s.output.Reset()
 			for _, line := range strings.Split(d.Input, "\n") {
 				s.moment(line)
 			}
-			return s.told.String()
+			return s.output.String()
 		})
 	})
 }
@@ -60,7 +60,7 @@ type keeperStory struct {
 	former   core.Time
 	requests int
 	proposed []*logpb.KeeperDecision
-	told     strings.Builder
+	output   strings.Builder
 }
 
 func (s *keeperStory) moment(line string) {
@@ -122,7 +122,7 @@ func (s *keeperStory) writeLease(action logpb.WriteLease_Action) {
 }
 
 func (s *keeperStory) say(format string, args ...any) {
-	fmt.Fprintf(&s.told, "%v "+format+"\n", append([]any{time.Duration(s.now)}, args...)...)
+	fmt.Fprintf(&s.output, "%v "+format+"\n", append([]any{time.Duration(s.now)}, args...)...)
 }
 
 func (s *keeperStory) check(beat core.Time) {

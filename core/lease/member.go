@@ -20,7 +20,7 @@ type MemberConfig struct {
 	Process  string // see core.Token
 	Labels   map[string]string
 	Weight   uint32 // 0 means 1
-	// TTL is the session's TTL; 0 means DefaultTTL. The member believes in its grants for at most
+	// TTL is the session's TTL; 0 means DefaultTTL. The member holds its grants for at most
 	// TTL(1-ε) after it sent the latest acknowledged keepalive.
 	TTL time.Duration
 	// RenewalLead is how long before the end of a lease the next keepalive must have been sent. It
@@ -46,8 +46,8 @@ type MemberConfig struct {
 	Prepares bool
 }
 
-// Member is the member's end of a lease: it opens a session, keeps it alive, stands for scopes,
-// and knows at every moment which scopes its process may believe it leads. Time and messages are
+// Member is the member's end of a lease: it opens a session, keeps it alive, campaigns for scopes,
+// and knows at every moment for which scopes its process holds a valid lease. Time and messages are
 // passed in. It starts no goroutine and is not safe for concurrent use.
 type Member struct {
 	cfg MemberConfig
@@ -56,17 +56,17 @@ type Member struct {
 	// pace is the TTL before RaiseTTL. The pauses between sessions follow it.
 	pace time.Duration
 
-	state      sessionState
-	session    core.SessionID
-	openStands []*logpb.Stand
-	openWish   uint64 // number of the latest wish included in the opening
-	openBare   bool   // an opening was refused, so the next ones leave the stands out
-	openBase   uint64 // the same for every retry, or a late one would open a second session
-	attempt    uint64
-	openedAt   core.Time // when the latest session was opened
-	lostBefore bool      // a session was lost before
-	unproven   bool      // the last session ended without ever having had a lease
-	dueAt      core.Time // when to open a session, or to retry an unanswered opening or closing
+	state           sessionState
+	session         core.SessionID
+	openCandidacies []*logpb.Stand
+	openIntent      uint64 // number of the latest intent included in the opening
+	openBare        bool   // an opening was refused, so the next ones leave the candidacies out
+	openBase        uint64 // the same for every retry, or a late one would open a second session
+	attempt         uint64
+	openedAt        core.Time // when the latest session was opened
+	lostBefore      bool      // a session was lost before
+	unproven        bool      // the last session ended without ever having had a lease
+	dueAt           core.Time // when to open a session, or to retry an unanswered opening or closing
 
 	// State of the session.
 	cursor       uint64       // highest revision seen from any replica
@@ -78,7 +78,7 @@ type Member struct {
 	number      uint64 // of the latest keepalive
 	sent        []sentKeepalive
 	keepaliveAt core.Time
-	leaseUntil  core.Time // when belief ends; 0: no lease yet
+	leaseUntil  core.Time // when the lease ends; 0: no lease yet
 	leased      bool
 	claimFrom   int // where the next claims start when there are too many to send at once
 	grants      grants
@@ -87,22 +87,22 @@ type Member struct {
 	givenUp map[string]uint64
 	lapsed  map[uint64]bool // the fences of MarkLapsed, until the registry has ended their leaderships
 	failed  map[uint64]bool // likewise, of MarkFailed
-	// rests holds the scopes that the application could not lead now; told holds those for which the
-	// registry knows that the session rests. If restsChanged, they may differ.
-	rests, told   map[string]bool
-	preparing     map[string]uint64 // by scope, the fence of the leader to follow
-	prepared      map[string]bool   // by scope, whether preparing succeeded; not yet in a request
-	restsChanged  bool
-	openRests     []string            // of the opening
-	unsentResigns []*logpb.Leadership // given up, but not yet in a request
-	resigning     []*resignation      // requests that are not yet answered
-	results       []*result           // not yet in a request
-	finishing     []*finishing
-	resignations  uint64 // number of the latest request
-	reports       reports
+	// rests holds the scopes that the application could not lead now; confirmedRests holds those for which the
+	// registry knows that the session backs off. If restsChanged, they may differ.
+	rests, confirmedRests map[string]bool
+	preparing             map[string]uint64 // by scope, the fence of the leader to follow
+	prepared              map[string]bool   // by scope, whether preparing succeeded; not yet in a request
+	restsChanged          bool
+	openRests             []string            // of the opening
+	unsentResigns         []*logpb.Leadership // given up, but not yet in a request
+	resigning             []*resignation      // requests that are not yet answered
+	results               []*result           // not yet in a request
+	finishing             []*finishing
+	resignations          uint64 // number of the latest request
+	reports               reports
 
-	stands      []*standing
-	wishes      uint64 // number of the latest wish
+	candidacies []*candidacy
+	lastIntent  uint64 // number of the latest intent
 	lastOrdered uint64 // the highest of these numbers that a request has had
 	repeating   bool   // see RepeatStands
 	changes     []MemberChange
@@ -185,7 +185,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	}
 	return &Member{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, pace: cfg.TTL, dueAt: now,
-		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
+		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, confirmedRests: map[string]bool{}, preparing: map[string]uint64{},
 		prepared: map[string]bool{}, lapsed: map[uint64]bool{}, failed: map[uint64]bool{},
 	}, nil
 }
@@ -206,49 +206,49 @@ func (m *Member) MemberID() string { return m.cfg.MemberID }
 // Stand declares which scopes the member wants to lead, in this and all future sessions. Calling
 // it again with an equal selector changes the priority.
 func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
-	return m.stand(sel, wish{priority: priority})
+	return m.campaign(sel, intent{priority: priority})
 }
 
 // StandAsLock is like [Member.Stand] for a scope that needs a leader only while somebody wants it. The selector must have an id.
 func (m *Member) StandAsLock(sel *logpb.Selector, priority int32) error {
-	return m.stand(sel, wish{priority: priority, lock: true})
+	return m.campaign(sel, intent{priority: priority, lock: true})
 }
 
-func (m *Member) stand(sel *logpb.Selector, w wish) error {
-	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: w.priority, Lock: w.lock}); err != nil {
+func (m *Member) campaign(sel *logpb.Selector, in intent) error {
+	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: in.priority, Lock: in.lock}); err != nil {
 		return err
 	}
-	if n := m.standBytesWith(sel); n > core.MaxStandBytes {
+	if n := m.candidacyBytesWith(sel); n > core.MaxStandBytes {
 		return core.OverLimit("stands", "the selectors would have %d bytes, and one member may have %d; select scopes by kind or label instead of by id", n, core.MaxStandBytes)
 	}
-	if m.standsWith(sel) > core.MaxStands {
+	if m.candidaciesWith(sel) > core.MaxStands {
 		return core.OverLimit("stands", "at most %d selectors", core.MaxStands)
 	}
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if core.SameSelector(s.selector, sel) {
-			s.wish = w
-			m.wish(s)
+			s.intent = in
+			m.queueIntent(s)
 			return nil
 		}
 	}
-	next := standing{wish: w, selector: sel, size: proto.Size(sel)}
-	for _, s := range m.stands {
-		if s.withdraw && (s.done || !s.told) { // reuse its place
+	next := candidacy{intent: in, selector: sel, size: proto.Size(sel)}
+	for _, s := range m.candidacies {
+		if s.withdraw && (s.done || !s.everSent) { // reuse its place
 			*s = next
-			m.wish(s)
+			m.queueIntent(s)
 			return nil
 		}
 	}
-	m.wish(&next)
-	m.stands = append(m.stands, &next)
+	m.queueIntent(&next)
+	m.candidacies = append(m.candidacies, &next)
 	return nil
 }
 
-// standsWith returns the number of the member's selectors if it also stood for sel. Unanswered withdrawals do not count. They are
-// limited too, because a stand is sent only while the registry has room for it.
-func (m *Member) standsWith(sel *logpb.Selector) int {
+// candidaciesWith returns the number of the member's selectors if it also campaigned for sel. Unanswered withdrawals do not count.
+// They are limited too, because a candidacy is sent only while the registry has room for it.
+func (m *Member) candidaciesWith(sel *logpb.Selector) int {
 	n := 1
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if !s.withdraw && !core.SameSelector(s.selector, sel) {
 			n++
 		}
@@ -256,10 +256,10 @@ func (m *Member) standsWith(sel *logpb.Selector) int {
 	return n
 }
 
-// standBytesWith returns the encoded size of the member's selectors if it also stood for sel.
-func (m *Member) standBytesWith(sel *logpb.Selector) int {
+// candidacyBytesWith returns the encoded size of the member's selectors if it also campaigned for sel.
+func (m *Member) candidacyBytesWith(sel *logpb.Selector) int {
 	n := proto.Size(sel)
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if !s.withdraw && !core.SameSelector(s.selector, sel) {
 			n += s.size
 		}
@@ -267,26 +267,26 @@ func (m *Member) standBytesWith(sel *logpb.Selector) int {
 	return n
 }
 
-// RepeatStands sends each stand again in a request of its own. The replies show which of them
+// RepeatStands sends each candidacy again in a request of its own. The replies show which of them
 // the member is still allowed to make. Until its lease is renewed again, the member sends
 // resignations only after its withdrawals. A node shows no views to a member that leads without
 // permission, so the member could not give up a scope for which it was elected again.
 func (m *Member) RepeatStands() {
 	m.repeating = true
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if !s.withdraw && s.done {
-			m.wish(s)
+			m.queueIntent(s)
 		}
 	}
 }
 
-// Withdraw ends the stand with an equal selector. The member keeps leading its scopes until it
+// Withdraw ends the candidacy with an equal selector. The member keeps leading its scopes until it
 // gives them up.
 func (m *Member) Withdraw(sel *logpb.Selector) {
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if core.SameSelector(s.selector, sel) && !s.withdraw {
 			s.withdraw = true
-			m.wish(s)
+			m.queueIntent(s)
 		}
 	}
 }
@@ -323,7 +323,7 @@ func (m *Member) Attached(now core.Time) {
 			m.keepaliveAt = next
 		}
 	}
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		if s.sent != nil {
 			s.sent.sendAt = now
 		}
@@ -340,7 +340,7 @@ func (m *Member) Attached(now core.Time) {
 // Holds returns the token under which this process leads the scope at now, which must be read for
 // this call. Call it right before acting as leader.
 func (m *Member) Holds(scope string, now core.Time) (core.Token, bool) {
-	if !m.believes(now) {
+	if !m.hasValidLease(now) {
 		return core.Token{}, false
 	}
 	g, ok := m.grants.get(scope)
@@ -348,16 +348,16 @@ func (m *Member) Holds(scope string, now core.Time) (core.Token, bool) {
 }
 
 // Leads reports whether any grant is valid at now.
-func (m *Member) Leads(now core.Time) bool { return m.believes(now) && len(m.grants.all) > 0 }
+func (m *Member) Leads(now core.Time) bool { return m.hasValidLease(now) && len(m.grants.all) > 0 }
 
 // LeadsAny reports whether wanted accepts a grant that is valid at now.
 func (m *Member) LeadsAny(now core.Time, wanted func(core.Token) bool) bool {
-	return m.believes(now) && slices.ContainsFunc(m.grants.all, func(g core.Grant) bool { return wanted(g.Token) })
+	return m.hasValidLease(now) && slices.ContainsFunc(m.grants.all, func(g core.Grant) bool { return wanted(g.Token) })
 }
 
 // Held lists all grants valid at now, sorted by scope.
 func (m *Member) Held(now core.Time) []Holding {
-	if !m.believes(now) {
+	if !m.hasValidLease(now) {
 		return nil
 	}
 	held := make([]Holding, 0, len(m.grants.all))
@@ -367,10 +367,10 @@ func (m *Member) Held(now core.Time) []Holding {
 	return held
 }
 
-// claims lists the scopes the member believes it leads, sorted by scope. If there are more than
-// MaxClaims, each call returns the next ones in turn.
+// claims lists the scopes that the member leads under a valid lease, sorted by scope. If there are
+// more than MaxClaims, each call returns the next ones in turn.
 func (m *Member) claims() []core.Claim {
-	if !m.believes(m.now) || len(m.grants.all) == 0 {
+	if !m.hasValidLease(m.now) || len(m.grants.all) == 0 {
 		return nil
 	}
 	all := m.grants.all
@@ -384,16 +384,17 @@ func (m *Member) claims() []core.Claim {
 	return claims
 }
 
-// Until is when the member's belief ends unless a keepalive is acknowledged before. It is now if
-// the member does not believe anything.
+// Until is when the member's lease ends unless a keepalive is acknowledged before. It is now if
+// the member holds no valid lease.
 func (m *Member) Until(now core.Time) core.Time {
-	if !m.believes(now) {
+	if !m.hasValidLease(now) {
 		return now
 	}
 	return m.leaseUntil
 }
 
-func (m *Member) believes(now core.Time) bool {
+// hasValidLease reports whether the member holds a valid lease at now.
+func (m *Member) hasValidLease(now core.Time) bool {
 	return m.state == sessionOpen && m.leased && now < m.leaseUntil
 }
 
@@ -415,22 +416,22 @@ func (m *Member) TakeOutput() MemberEmission {
 	return e
 }
 
-func (m *Member) changed(c MemberChange) {
+func (m *Member) reportChange(c MemberChange) {
 	c.Session = m.session
 	m.changes = append(m.changes, c)
 }
 
-// lost reports the end of a grant. Without a lease there is nothing to report: the grant was
+// reportLoss reports the end of a grant. Without a lease there is nothing to report: the grant was
 // reported as lost already, or never as gained.
-func (m *Member) lost(t core.Token, reason string) {
+func (m *Member) reportLoss(t core.Token, reason string) {
 	if m.leased {
-		m.changed(MemberChange{Kind: ChangeLost, Token: t, Reason: reason})
+		m.reportChange(MemberChange{Kind: ChangeLost, Token: t, Reason: reason})
 	}
 }
 
 func (m *Member) dropGrants(reason string) {
 	for _, t := range m.grants.sorted() {
-		m.lost(t, reason)
+		m.reportLoss(t, reason)
 	}
 	m.grants = grants{}
 }

@@ -10,5 +10,5 @@ import (
 // session. Its lease begins with the first acknowledged keepalive. The pauses between sessions follow pace instead of the TTL.
 func (m *Member) Adopt(session core.SessionID, revision uint64, pace time.Duration) {
 	m.state, m.pace = sessionOpening, pace
-	m.opened(&core.Result{Session: uint64(session), Revision: revision})
+	m.handleOpenReply(&core.Result{Session: uint64(session), Revision: revision})
 }

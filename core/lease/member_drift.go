@@ -6,7 +6,7 @@ import "github.com/omnirelay/leadership/core"
 func (m *Member) Drift() core.Epsilon { return core.Epsilon(m.cfg.Epsilon.Permille()) }
 
 // Widen raises the assumed clock drift, also for the current lease; a lower value changes nothing.
-// A member must assume at least the drift that was agreed, or it would believe for too long. It is
+// A member must assume at least the drift that was agreed, or its lease would last too long. It is
 // safe if the registrar assumes more. e must be below 500 parts per thousand.
 func (m *Member) Widen(now core.Time, e core.Epsilon) error {
 	if e < 0 || e >= 500 {

@@ -107,8 +107,8 @@ func (m *Member) finishDue(waiting map[string]bool) core.Time {
 	return due
 }
 
-// finished processes the answer to a request with results.
-func (m *Member) finished(name string, answer *core.Result) {
+// handleFinishReply processes the answer to a request with results.
+func (m *Member) handleFinishReply(name string, answer *core.Result) {
 	i, code := slices.IndexFunc(m.finishing, func(f *finishing) bool { return f.name == name }), core.Code(answer.Code)
 	if i < 0 || code != core.CodeOK && code != core.CodeNotLeader {
 		return // it will be sent again
@@ -125,6 +125,6 @@ func (m *Member) finished(name string, answer *core.Result) {
 		if m.givenUp[o.Scope] == o.Fence {
 			delete(m.givenUp, o.Scope)
 		}
-		m.changed(MemberChange{Kind: ChangeFinished, Token: core.Token{Scope: o.Scope, Fence: o.Fence}, Reason: answer.Message})
+		m.reportChange(MemberChange{Kind: ChangeFinished, Token: core.Token{Scope: o.Scope, Fence: o.Fence}, Reason: answer.Message})
 	}
 }

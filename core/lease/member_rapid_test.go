@@ -23,24 +23,24 @@ type memberMachine struct {
 	ttl    time.Duration
 	manual bool
 
-	session  core.SessionID
-	opened   core.Time
-	next     core.SessionID
-	lapsed   core.SessionID // session whose lease ran out and that is not replaced yet
-	openID   string
-	asked    bool // an opening is in progress
-	sent     map[uint64]core.Time
-	believes core.Time // end of the lease according to the rules
-	leased   bool      // the lease has begun
-	cursor   uint64
-	view     map[string]core.Grant
-	givenUp  map[string]uint64
-	closed   bool
-	fence    uint64
-	gained   map[string]uint64 // according to the changes reported to the application
-	// resigning holds the unanswered resignations by request id; told, all fences ever resigned.
+	session    core.SessionID
+	opened     core.Time
+	next       core.SessionID
+	lapsed     core.SessionID // session whose lease ran out and that is not replaced yet
+	openID     string
+	asked      bool // an opening is in progress
+	sent       map[uint64]core.Time
+	leaseUntil core.Time // end of the lease according to the rules
+	leased     bool      // the lease has begun
+	cursor     uint64
+	view       map[string]core.Grant
+	givenUp    map[string]uint64
+	closed     bool
+	fence      uint64
+	gained     map[string]uint64 // according to the changes reported to the application
+	// resigning holds the unanswered resignations by request id; resigned, all fences ever resigned.
 	resigning map[string]*logpb.Resign
-	told      map[uint64]bool
+	resigned  map[uint64]bool
 	// position is that of the latest view that counts, positions the highest of any view. unshown
 	// holds what a full view, of which more parts follow, has not shown so far.
 	position, positions uint64
@@ -49,7 +49,7 @@ type memberMachine struct {
 
 func TestMemberFollowsTheLeaseRules(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &memberMachine{now: 1, ttl: time.Second, next: 1, gained: map[string]uint64{}, told: map[uint64]bool{}}
+		m := &memberMachine{now: 1, ttl: time.Second, next: 1, gained: map[string]uint64{}, resigned: map[uint64]bool{}}
 		m.forget()
 		m.manual = rapid.Bool().Draw(t, "manual")
 		var err error
@@ -83,7 +83,7 @@ func TestMemberFollowsTheLeaseRules(t *testing.T) {
 
 // forget resets the state of the session.
 func (m *memberMachine) forget() {
-	m.session, m.believes, m.leased, m.asked, m.position, m.unshown = 0, 0, false, false, 0, nil
+	m.session, m.leaseUntil, m.leased, m.asked, m.position, m.unshown = 0, 0, false, false, 0, nil
 	m.sent, m.view, m.givenUp = map[uint64]core.Time{}, map[string]core.Grant{}, map[string]uint64{}
 	m.resigning = map[string]*logpb.Resign{}
 }
@@ -92,7 +92,7 @@ func (m *memberMachine) forget() {
 func (m *memberMachine) lapse() {
 	end := m.opened.Add(neverLeased * m.ttl)
 	if m.leased {
-		end = m.believes
+		end = m.leaseUntil
 	}
 	if m.session != 0 && !m.closed && m.now >= end {
 		m.lapsed = m.session
@@ -146,7 +146,7 @@ func (m *memberMachine) take(t *rapid.T) {
 				if m.givenUp[l.Scope] < l.Fence {
 					t.Fatalf("resigns %s under fence %d, given up was %d", l.Scope, l.Fence, m.givenUp[l.Scope])
 				}
-				m.told[l.Fence] = true
+				m.resigned[l.Fence] = true
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func (m *memberMachine) answer(t *rapid.T) {
 	} else {
 		m.session, r.Session, m.lapsed, m.opened = m.next, uint64(m.next), 0, m.now
 		m.next++
-		m.sent, m.view, m.givenUp, m.believes, m.asked = map[uint64]core.Time{}, map[string]core.Grant{}, map[string]uint64{}, 0, false
+		m.sent, m.view, m.givenUp, m.leaseUntil, m.asked = map[uint64]core.Time{}, map[string]core.Grant{}, map[string]uint64{}, 0, false
 		m.resigning, m.position, m.unshown = map[string]*logpb.Resign{}, 0, nil
 		m.leased = false
 	}
@@ -222,8 +222,8 @@ func (m *memberMachine) acknowledge(t *rapid.T) {
 	a := &core.Ack{Session: m.someSession(t), Number: rapid.Uint64Range(1, uint64(len(m.sent))+2).Draw(t, "number")}
 	m.m.Step(m.now, core.ReplicaMessage{Ack: a})
 	if at, ok := m.sent[a.Number]; ok && a.Session == m.session && !m.closed && m.session != 0 {
-		m.believes = max(m.believes, at.Add(core.DefaultEpsilon.Shrink(m.ttl)))
-		m.leased = m.leased || m.now < m.believes
+		m.leaseUntil = max(m.leaseUntil, at.Add(core.DefaultEpsilon.Shrink(m.ttl)))
+		m.leased = m.leased || m.now < m.leaseUntil
 	}
 	m.take(t)
 }
@@ -265,7 +265,7 @@ func (m *memberMachine) seen(v *core.View) {
 	m.cursor = v.Revision
 	if !v.Live {
 		m.session = 0
-		m.believes = 0
+		m.leaseUntil = 0
 		return
 	}
 	if m.closed || v.After > m.position {
@@ -324,7 +324,7 @@ func (m *memberMachine) giveUp(t *rapid.T) {
 	}
 	m.take(t)
 	m.tick(t)
-	if m.session != 0 && !waits && !m.told[fence] {
+	if m.session != 0 && !waits && !m.resigned[fence] {
 		t.Fatalf("the registry was not told that %s was given up under fence %d", scope, fence)
 	}
 }
@@ -337,7 +337,7 @@ func (m *memberMachine) close(t *rapid.T) {
 	m.closed = true
 	m.take(t)
 	if len(m.gained) > 0 {
-		t.Fatalf("closed, and never told as lost: %v", m.gained)
+		t.Fatalf("closed, and never reported as lost: %v", m.gained)
 	}
 }
 
@@ -350,19 +350,19 @@ func (m *memberMachine) check(t *rapid.T) {
 	}
 	for _, scope := range []string{"s", "t", "u"} {
 		g, shown := m.view[scope]
-		may := shown && m.session != 0 && !m.closed && m.now < m.believes && g.Fence > m.givenUp[scope]
+		may := shown && m.session != 0 && !m.closed && m.now < m.leaseUntil && g.Fence > m.givenUp[scope]
 		tok, holds := m.m.Holds(scope, m.now)
 		if holds != may || (holds && tok.Fence != g.Fence) {
-			t.Fatalf("%s: holds %v under %d; by the rules %v under %d (now %d, until %d, given up %d)", scope, holds, tok.Fence, may, g.Fence, m.now, m.believes, m.givenUp[scope])
+			t.Fatalf("%s: holds %v under %d; by the rules %v under %d (now %d, until %d, given up %d)", scope, holds, tok.Fence, may, g.Fence, m.now, m.leaseUntil, m.givenUp[scope])
 		}
 	}
-	told := fmt.Sprint(m.m.Held(m.now))
+	held := fmt.Sprint(m.m.Held(m.now))
 	for scope, fence := range m.gained {
-		if m.m.leased && m.now < m.believes && !strings.Contains(told, fmt.Sprintf("{%s ", scope)) {
-			t.Fatalf("%s under fence %d was told as gained and is not held: %s", scope, fence, told)
+		if m.m.leased && m.now < m.leaseUntil && !strings.Contains(held, fmt.Sprintf("{%s ", scope)) {
+			t.Fatalf("%s under fence %d was reported as gained and is not held: %s", scope, fence, held)
 		}
 	}
 	if len(m.m.Held(m.now)) > len(m.gained) {
-		t.Fatalf("held %s, told as gained %v", told, m.gained)
+		t.Fatalf("held %s, reported as gained %v", held, m.gained)
 	}
 }

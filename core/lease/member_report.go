@@ -20,7 +20,7 @@ type reports struct {
 
 // StandAndReport is like [Member.Stand], and promises a call of [Member.Opened] for each selected shard.
 func (m *Member) StandAndReport(sel *logpb.Selector, priority int32) error {
-	return m.stand(sel, wish{priority: priority, reports: true})
+	return m.campaign(sel, intent{priority: priority, reports: true})
 }
 
 // Opened says that the application serves a shard from now on. It does nothing unless the registry waits for that report.
@@ -71,7 +71,7 @@ func (m *Member) sendReports() {
 	m.command(m.reportID(), &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: uint64(m.session), Opened: r.sent}}})
 }
 
-func (m *Member) reported(id string, code core.Code) {
+func (m *Member) handleReportReply(id string, code core.Code) {
 	if r := &m.reports; id == m.reportID() && code == core.CodeOK {
 		r.sent, r.sendAt = nil, m.now.Add(reportDelay)
 	}

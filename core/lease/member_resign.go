@@ -23,14 +23,14 @@ type resignation struct {
 	sendAt       core.Time
 }
 
-// GiveUp ends a grant, either on the member's own wish or to answer an Ask. The application must
+// GiveUp ends a grant, either on the member's own initiative or to answer an Ask. The application must
 // have stopped acting before the call; afterwards Holds returns false. The registry is informed
 // even if no view has shown the grant yet.
 func (m *Member) GiveUp(scope string, fence uint64) {
 	g, seen := m.grants.get(scope)
 	if seen && g.Fence <= fence {
 		m.grants.remove(scope)
-		m.lost(g.Token, core.ReasonResigned)
+		m.reportLoss(g.Token, core.ReasonResigned)
 	}
 	if m.givenUp[scope] >= fence {
 		return
@@ -42,9 +42,9 @@ func (m *Member) GiveUp(scope string, fence uint64) {
 // Resigning reports whether a scope was given up and the registry has not confirmed that yet.
 func (m *Member) Resigning(scope string) bool { return m.givenUp[scope] != 0 }
 
-// resignationsWait reports whether resignations must wait for stands and withdrawals; see RepeatStands.
+// resignationsWait reports whether resignations must wait for candidacies and withdrawals; see RepeatStands.
 func (m *Member) resignationsWait() bool {
-	return m.repeating && slices.ContainsFunc(m.stands, func(s *standing) bool { return !s.done })
+	return m.repeating && slices.ContainsFunc(m.candidacies, func(s *candidacy) bool { return !s.done })
 }
 
 // sendResignations sends new resignations once all earlier ones are answered, and repeats those.
@@ -96,7 +96,7 @@ func (m *Member) newResignation() (*resignation, room) {
 	r, left := &resignation{id: m.nextResignationID(), sendAt: m.now}, room(requestRoom)
 	r.lapsed = len(m.unsentResigns) > 0 && m.lapsed[m.unsentResigns[0].Fence]
 	for _, l := range m.unsentResigns[:min(len(m.unsentResigns), core.MaxResigns)] {
-		rests, lists := m.rests[l.Scope] && !m.told[l.Scope] && !slices.Contains(r.rests, l.Scope), 1
+		rests, lists := m.rests[l.Scope] && !m.confirmedRests[l.Scope] && !slices.Contains(r.rests, l.Scope), 1
 		if rests {
 			lists++
 		}
@@ -147,9 +147,9 @@ func (m *Member) resignDue() core.Time {
 	return due
 }
 
-// resigned processes the answer to a resignation: the session no longer leads these scopes. The
+// handleResignReply processes the answer to a resignation: the session no longer leads these scopes. The
 // answer raised m.cursor, so the member ignores older views that still show them.
-func (m *Member) resigned(id string, code core.Code) {
+func (m *Member) handleResignReply(id string, code core.Code) {
 	i := slices.IndexFunc(m.resigning, func(r *resignation) bool { return r.id == id })
 	if i >= 0 && code == core.CodeTooOld && m.resigning[i].base != 0 {
 		// No copy of the request can take effect any more. If one has, repeating it undoes nothing, because no later
@@ -168,10 +168,10 @@ func (m *Member) resigned(id string, code core.Code) {
 		}
 	}
 	for _, scope := range m.resigning[i].rests {
-		m.told[scope] = true
+		m.confirmedRests[scope] = true
 	}
 	for _, scope := range m.resigning[i].ready {
-		delete(m.told, scope)
+		delete(m.confirmedRests, scope)
 	}
 	m.resigning = slices.Delete(m.resigning, i, i+1)
 }

@@ -33,8 +33,8 @@ func TestThousandsAreGivenUpWithFewRequests(t *testing.T) {
 		at core.Time
 	}
 	var sent []underWay
-	requests, told, now := 0, 0, core.Time(0)
-	for i := 0; told < scopes || len(sent) > 0; i++ {
+	requests, resigned, now := 0, 0, core.Time(0)
+	for i := 0; resigned < scopes || len(sent) > 0; i++ {
 		now = now.Add(10 * time.Microsecond)
 		if i < scopes {
 			m.GiveUp(view.Grants[i].Scope, view.Grants[i].Fence)
@@ -47,16 +47,16 @@ func TestThousandsAreGivenUpWithFewRequests(t *testing.T) {
 		for _, msg := range m.TakeOutput().Messages {
 			if r := msg.Command.GetResign(); r != nil {
 				requests++
-				told += len(r.GivenUp)
+				resigned += len(r.GivenUp)
 				sent = append(sent, underWay{msg.Command.RequestId, now})
 			}
 		}
 		if now > core.Time(time.Second) {
-			t.Fatalf("after a second %d of %d scopes are given up", told, scopes)
+			t.Fatalf("after a second %d of %d scopes are given up", resigned, scopes)
 		}
 	}
-	if requests > 50 || told != scopes {
-		t.Errorf("%d requests gave %d scopes up, want at most 50 for %d", requests, told, scopes)
+	if requests > 50 || resigned != scopes {
+		t.Errorf("%d requests gave %d scopes up, want at most 50 for %d", requests, resigned, scopes)
 	}
 	if len(m.givenUp) > 0 || m.resignDue() != core.Never {
 		t.Errorf("%d are still remembered", len(m.givenUp))

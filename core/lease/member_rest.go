@@ -39,20 +39,20 @@ func (m *Member) Prepared(scope string, fence uint64, ok bool) {
 	m.prepared[scope], m.restsChanged = ok, true
 }
 
-// askedToPrepare processes a request to prepare for the scope of the leadership t.
-func (m *Member) askedToPrepare(t core.Token) {
+// handlePrepare processes a request to prepare for the scope of the leadership t.
+func (m *Member) handlePrepare(t core.Token) {
 	switch {
 	case m.rests[t.Scope]:
 		m.repeatRest(t.Scope)
 	case m.preparing[t.Scope] != t.Fence:
 		m.preparing[t.Scope] = t.Fence
-		m.changed(MemberChange{Kind: ChangePrepare, Token: t})
+		m.reportChange(MemberChange{Kind: ChangePrepare, Token: t})
 	}
 }
 
 // repeatRest sends a rest again. The registry forgets rests, for example when a scope is retired.
 func (m *Member) repeatRest(scope string) {
-	delete(m.told, scope)
+	delete(m.confirmedRests, scope)
 	m.restsChanged = true
 }
 
@@ -62,11 +62,11 @@ func (m *Member) restChanges() (rests, ready []string) {
 		return nil, nil
 	}
 	for _, scope := range core.SortedKeys(m.rests) {
-		if !m.told[scope] {
+		if !m.confirmedRests[scope] {
 			rests = append(rests, scope)
 		}
 	}
-	for _, scope := range core.SortedKeys(m.told) {
+	for _, scope := range core.SortedKeys(m.confirmedRests) {
 		if _, answered := m.prepared[scope]; !m.rests[scope] && !answered { // an answer ends the rest too
 			ready = append(ready, scope)
 		}

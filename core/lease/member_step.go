@@ -22,16 +22,16 @@ func (m *Member) Step(now core.Time, msg core.ReplicaMessage) {
 	m.noticeLapse()
 	switch {
 	case msg.Ack != nil:
-		m.acknowledged(msg.Ack)
+		m.handleAck(msg.Ack)
 	case msg.View != nil:
-		m.view(msg.View)
+		m.handleView(msg.View)
 	case msg.Reply != nil:
-		m.replied(msg.Reply)
+		m.handleReply(msg.Reply)
 	}
 }
 
-// acknowledged extends the lease to TTL(1-ε) after the keepalive was sent.
-func (m *Member) acknowledged(a *core.Ack) {
+// handleAck extends the lease to TTL(1-ε) after the keepalive was sent.
+func (m *Member) handleAck(a *core.Ack) {
 	if m.state != sessionOpen || a.Session != m.session {
 		return
 	}
@@ -55,16 +55,16 @@ func (m *Member) extend(sentAt core.Time) {
 	if !m.leased && m.now < m.leaseUntil {
 		m.leased = true
 		for _, t := range m.grants.sorted() {
-			m.changed(MemberChange{Kind: ChangeGained, Token: t})
+			m.reportChange(MemberChange{Kind: ChangeGained, Token: t})
 		}
 	}
 }
 
-// view applies a view of the session. It ignores a view that is older than what the member has
+// handleView applies a view of the session. It ignores a view that is older than what the member has
 // seen, and one whose predecessor was lost: the next keepalive tells the replica where to
 // continue. A view that repeats what the member has seen counts: the replica continues from a
 // keepalive that crossed an earlier view.
-func (m *Member) view(v *core.View) {
+func (m *Member) handleView(v *core.View) {
 	if m.state != sessionOpen && m.state != sessionClosing || v.Session != m.session {
 		return
 	}
@@ -104,7 +104,7 @@ func (m *Member) view(v *core.View) {
 func (m *Member) drop(scope string) {
 	if g, held := m.grants.get(scope); held {
 		m.grants.remove(scope)
-		m.lost(g.Token, ReasonTaken)
+		m.reportLoss(g.Token, ReasonTaken)
 		delete(m.lapsed, g.Fence)
 		delete(m.failed, g.Fence)
 	}
@@ -119,7 +119,7 @@ func (m *Member) take(g core.Grant) {
 		return
 	}
 	if g.Prepare {
-		m.askedToPrepare(g.Token)
+		m.handlePrepare(g.Token)
 		return
 	}
 	delete(m.preparing, g.Scope)
@@ -136,13 +136,13 @@ func (m *Member) take(g core.Grant) {
 		return
 	case g.Ask != nil && g.Ask.Final:
 		m.grants.remove(g.Scope)
-		m.lost(g.Token, ReasonInsisted)
+		m.reportLoss(g.Token, ReasonInsisted)
 		m.GiveUp(g.Scope, g.Fence)
 		return
 	}
 	m.grants.put(g)
-	if !had && m.believes(m.now) {
-		m.changed(MemberChange{Kind: ChangeGained, Token: g.Token})
+	if !had && m.hasValidLease(m.now) {
+		m.reportChange(MemberChange{Kind: ChangeGained, Token: g.Token})
 	}
 	if g.Ask == nil || (had && old.Ask != nil && *old.Ask == *g.Ask) {
 		return
@@ -151,7 +151,7 @@ func (m *Member) take(g core.Grant) {
 		m.GiveUp(g.Scope, g.Fence)
 		return
 	}
-	m.changed(MemberChange{Kind: ChangeAsked, Token: g.Token, Ask: g.Ask})
+	m.reportChange(MemberChange{Kind: ChangeAsked, Token: g.Token, Ask: g.Ask})
 }
 
 // loseSession ends the session on the member's side. The next is opened after a pause, unless Close was called.
@@ -159,7 +159,7 @@ func (m *Member) loseSession(reason string) {
 	closing := m.state == sessionClosing
 	m.unproven = !m.leased
 	m.dropGrants(reason)
-	m.changed(MemberChange{Kind: ChangeSessionLost, Reason: reason})
+	m.reportChange(MemberChange{Kind: ChangeSessionLost, Reason: reason})
 	m.reset()
 	m.state, m.dueAt = sessionNone, m.now.Add(m.backoff())
 	if closing {
@@ -175,17 +175,17 @@ func (m *Member) reset() {
 	clear(m.givenUp)
 	clear(m.lapsed)
 	clear(m.failed)
-	clear(m.told)
+	clear(m.confirmedRests)
 	clear(m.preparing)
 	clear(m.prepared)
 	m.unsentResigns, m.resigning, m.lastOrdered = nil, nil, 0
-	for _, s := range m.stands {
+	for _, s := range m.candidacies {
 		s.done, s.sent = s.withdraw, nil
 	}
 }
 
-// replied processes the answer to a command.
-func (m *Member) replied(r *core.Reply) {
+// handleReply processes the answer to a command.
+func (m *Member) handleReply(r *core.Reply) {
 	prefix := m.requestID("")
 	what, mine := strings.CutPrefix(r.RequestID, prefix)
 	if !mine {
@@ -198,25 +198,25 @@ func (m *Member) replied(r *core.Reply) {
 	}
 	switch {
 	case what == "open":
-		m.opened(r.Result)
+		m.handleOpenReply(r.Result)
 	case what == "close":
 		if m.state == sessionClosing && (code == core.CodeOK || code == core.CodeSessionEnded || code == core.CodeNotFound) {
 			m.state, m.dueAt = sessionClosed, core.Never
 		}
 	case strings.HasPrefix(what, "stand-"):
-		m.stood(what, r.Result)
+		m.handleCandidacyReply(what, r.Result)
 	case strings.HasPrefix(what, "resign-"):
-		m.resigned(r.RequestID, code)
+		m.handleResignReply(r.RequestID, code)
 	case strings.HasPrefix(what, "report-"):
-		m.reported(r.RequestID, code)
+		m.handleReportReply(r.RequestID, code)
 	case strings.HasPrefix(what, "finish-"):
-		m.finished(what, r.Result)
+		m.handleFinishReply(what, r.Result)
 	}
 }
 
-// opened processes the answer to an opening. It starts no lease; the first acknowledged keepalive
+// handleOpenReply processes the answer to an opening. It starts no lease; the first acknowledged keepalive
 // does.
-func (m *Member) opened(result *core.Result) {
+func (m *Member) handleOpenReply(result *core.Result) {
 	if m.state != sessionOpening {
 		return
 	}
@@ -224,20 +224,20 @@ func (m *Member) opened(result *core.Result) {
 		m.open() // again, with the revision from the refusal as base
 		return
 	}
-	if core.Code(result.Code) != core.CodeOK && len(m.openStands) > 0 {
-		// One stand may be the cause. Send them separately, so that the others take effect.
+	if core.Code(result.Code) != core.CodeOK && len(m.openCandidacies) > 0 {
+		// One candidacy may be the cause. Send them separately, so that the others take effect.
 		m.openBare = true
 		m.open()
 		return
 	}
 	if core.Code(result.Code) != core.CodeOK {
-		m.changed(MemberChange{Kind: ChangeRefused, Reason: result.Code + ": " + result.Message})
+		m.reportChange(MemberChange{Kind: ChangeRefused, Reason: result.Code + ": " + result.Message})
 		m.state, m.dueAt = sessionNone, m.now.Add(m.cfg.Backoff)
 		return
 	}
 	m.reset()
 	for _, scope := range m.openRests {
-		m.told[scope] = true
+		m.confirmedRests[scope] = true
 	}
 	m.restsChanged = true
 	m.state, m.session, m.openedAt = sessionOpen, core.SessionID(result.Session), m.now
@@ -245,12 +245,12 @@ func (m *Member) opened(result *core.Result) {
 	// reach the old cursor soon, and the member would ignore all views until then.
 	m.cursor = result.Revision
 	m.cfg.Replaces = 0
-	for _, s := range m.stands {
-		if s.done = s.number <= m.openWish; m.openBare || m.awaitsLease(s) {
+	for _, s := range m.candidacies {
+		if s.done = s.number <= m.openIntent; m.openBare || m.awaitsLease(s) {
 			s.done = s.withdraw
 		}
 	}
 	m.openBare = false
 	m.keepaliveAt = m.now
-	m.changed(MemberChange{Kind: ChangeSessionOpened})
+	m.reportChange(MemberChange{Kind: ChangeSessionOpened})
 }

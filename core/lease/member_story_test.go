@@ -31,7 +31,7 @@ func TestMemberStories(t *testing.T) {
 		s := &memberStory{}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			s.t = t
-			s.told.Reset()
+			s.output.Reset()
 			switch d.Cmd {
 			case "member":
 				return s.create(coretest.Parse(t, d.Cmd+" "+argsOf(d)))
@@ -39,7 +39,7 @@ func TestMemberStories(t *testing.T) {
 				for _, line := range strings.Split(d.Input, "\n") {
 					s.moment(line)
 				}
-				return s.told.String()
+				return s.output.String()
 			}
 			t.Fatalf("unknown directive %q", d.Cmd)
 			return ""
@@ -56,10 +56,10 @@ func argsOf(d *datadriven.TestData) string {
 }
 
 type memberStory struct {
-	t    *testing.T
-	m    *Member
-	now  core.Time
-	told strings.Builder
+	t      *testing.T
+	m      *Member
+	now    core.Time
+	output strings.Builder
 }
 
 func (s *memberStory) create(l coretest.Line) string {
@@ -114,7 +114,7 @@ func (s *memberStory) moment(line string) {
 }
 
 func (s *memberStory) say(format string, args ...any) {
-	fmt.Fprintf(&s.told, "%v "+format+"\n", append([]any{time.Duration(s.now)}, args...)...)
+	fmt.Fprintf(&s.output, "%v "+format+"\n", append([]any{time.Duration(s.now)}, args...)...)
 }
 
 func (s *memberStory) until(end core.Time) {

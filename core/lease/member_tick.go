@@ -53,7 +53,7 @@ func (m *Member) Deadline() core.Time {
 	if m.leased {
 		d = min(m.keepaliveAt, m.leaseUntil)
 	}
-	return min(d, m.wishesDue(), m.resignDue(), m.reports.due())
+	return min(d, m.intentsDue(), m.resignDue(), m.reports.due())
 }
 
 // retryAfter is the pause before an unanswered request is repeated. It is at most a second, so
@@ -63,14 +63,14 @@ func (m *Member) retryAfter() time.Duration { return min(m.cfg.TTL/5, time.Secon
 func (m *Member) open() {
 	m.attempt++
 	m.openBase = m.cursor
-	m.openStands, m.openWish = nil, m.wishes
-	for _, s := range m.stands {
+	m.openCandidacies, m.openIntent = nil, m.lastIntent
+	for _, s := range m.candidacies {
 		if !s.withdraw && !m.openBare && !m.awaitsLease(s) {
-			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports, Lock: s.lock})
-			s.told = true
+			m.openCandidacies = append(m.openCandidacies, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports, Lock: s.lock})
+			s.everSent = true
 		}
 	}
-	left := room(requestRoom - proto.Size(&logpb.OpenSession{Labels: m.cfg.Labels, Stands: m.openStands}))
+	left := room(requestRoom - proto.Size(&logpb.OpenSession{Labels: m.cfg.Labels, Stands: m.openCandidacies}))
 	m.openRests = left.fill(nil, core.SortedKeys(m.rests)) // the others follow in resignations
 	m.state = sessionOpening
 	m.sendOpen()
@@ -79,7 +79,7 @@ func (m *Member) open() {
 func (m *Member) sendOpen() {
 	m.dueAt = m.now.Add(m.retryAfter())
 	m.command(m.requestID("open"), &logpb.Command{Base: m.openBase, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
-		MemberId: m.cfg.MemberID, Address: m.cfg.Address, Labels: m.cfg.Labels, Weight: m.cfg.Weight, TtlNs: int64(m.cfg.TTL), Replaces: uint64(m.cfg.Replaces), Stands: m.openStands, Rests: m.openRests, Prepares: m.cfg.Prepares,
+		MemberId: m.cfg.MemberID, Address: m.cfg.Address, Labels: m.cfg.Labels, Weight: m.cfg.Weight, TtlNs: int64(m.cfg.TTL), Replaces: uint64(m.cfg.Replaces), Stands: m.openCandidacies, Rests: m.openRests, Prepares: m.cfg.Prepares,
 		Process: m.cfg.Process,
 	}}})
 }
@@ -96,7 +96,7 @@ func (m *Member) tickOpen() {
 	if m.now >= m.keepaliveAt {
 		m.sendKeepalive()
 	}
-	m.sendWishes()
+	m.sendIntents()
 	m.sendReports()
 	m.sendResignations()
 }
@@ -130,8 +130,8 @@ func (m *Member) requestID(what string) string {
 	return fmt.Sprintf("%s/%d/%s", m.cfg.Instance, m.attempt, what)
 }
 
-// command sends a request. An opening, a change of rests and a wish without a number need a base from the member. The other
-// requests name a session and a fence or wish number, so that a late copy has no second effect.
+// command sends a request. An opening, a change of rests and an intent without a number need a base from the member. The other
+// requests name a session and a fence or intent number, so that a late copy has no second effect.
 func (m *Member) command(id string, c *logpb.Command) {
 	c.RequestId, c.Actor = id, m.cfg.MemberID
 	if n := len(m.out); n > 0 && m.out[n-1].Command != nil {

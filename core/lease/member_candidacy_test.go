@@ -14,7 +14,7 @@ import (
 )
 
 // Requests are lost, repeated and reordered, and the registry soon forgets its replies.
-func TestTheLatestWishOfEachSelectorPrevails(t *testing.T) {
+func TestTheLatestIntentOfEachSelectorPrevails(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w, want := newLateWorld(t), map[string]int32{}
 		w.g.Limit(core.MaxViewBytes, registry.Limits{Replies: 6})
@@ -55,7 +55,7 @@ func TestTheLatestWishOfEachSelectorPrevails(t *testing.T) {
 	})
 }
 
-func TestWishesTravelTogetherWithinTheLimitOfAStream(t *testing.T) {
+func TestIntentsTravelTogetherWithinTheLimitOfAStream(t *testing.T) {
 	w := newLateWorld(t)
 	for i := range 100 {
 		if err := w.m.Stand(&logpb.Selector{Id: fmt.Sprint("s/", i)}, 0); err != nil {
