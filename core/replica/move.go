@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/placement"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -58,14 +59,14 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs
 	return nil
 }
 
-// rebalance asks for a sixth of the planned moves, so that a thousand shards are spread in half
-// a minute, or else for 4. It waits for a long queue, because the loads say nothing until those shards have leaders.
+// rebalance starts one round of the planned moves. It waits for a long queue, because the loads say nothing until those
+// shards have leaders.
 func (r *Replica) rebalance() {
 	if s := &r.duties.balance; r.duties.queue.long && r.env.Now >= s.at {
 		s.at = r.env.Now.Add(r.env.Config.RebalanceInterval)
 	}
 	moves := r.look(&r.duties.balance, r.env.Config.RebalanceInterval, r.env.Registry.PlanMovesAt)
-	for _, m := range r.env.Registry.NextStep(moves, max(4, len(moves)/6), r.env.Wall) {
+	for _, m := range r.env.Registry.NextStep(moves, placement.MovesPerRound(len(moves)), r.env.Wall) {
 		r.initiate(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: m}})
 	}
 }

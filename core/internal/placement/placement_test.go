@@ -89,6 +89,14 @@ func TestRoom(t *testing.T) {
 	}
 }
 
+func TestARoundStartsASixthOfTheMovesAndAtLeastFour(t *testing.T) {
+	for planned, want := range map[int]int{1: 4, 29: 4, 30: 5, 1000: 166} {
+		if got := MovesPerRound(planned); got != want {
+			t.Errorf("a round starts %d of %d planned moves, want %d", got, planned, want)
+		}
+	}
+}
+
 func TestPatienceWithTheFirstWorker(t *testing.T) {
 	for pool, want := range map[fleet]time.Duration{"tss": 12 * time.Second, "tsl": 130 * time.Second, "tts": Never, "tn": Never, "lss": Never} {
 		p, w := Pool{Workers: pool}, pool.At(0)

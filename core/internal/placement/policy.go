@@ -19,6 +19,8 @@
 //   - When is the next try? [Process.PauseLeft] answers for a worker, and [RetryAfter] for a shard.
 //   - Why not? [Worker.HeldBack] answers operators.
 //
+// The registrar also asks [MovesPerRound] how fast to rebalance.
+//
 // Durations come from the wall times in the log. That is harmless, because they decide where a shard goes, and not whether it is
 // safe to move it. Registry.Apply calls this package, so a released answer must never change. Protocols 7 and 8 admit workers by
 // their own frozen code, but record failures, former owners and the deadline of a start as this package says.

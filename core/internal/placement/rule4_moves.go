@@ -8,6 +8,11 @@ import (
 
 // Rule 4, moves. A shard whose leader can keep it moves only to a worker with room.
 
+// MovesPerRound returns how many of the planned moves one round of rebalancing may start: a sixth, so that a thousand shards
+// are spread in half a minute, and at least four. It also paces scopes that are not shards. Only the registrar calls it, so it is
+// not part of the protocol.
+func MovesPerRound(planned int) int { return max(4, planned/6) }
+
 // step returns how many more shards of the set a worker may be preparing or opening.
 func (w *Worker) step() int {
 	switch {
