@@ -123,7 +123,7 @@ func (c *Choice) String() string {
 // Type is of the interface of flags.
 func (c *Choice) Type() string { return strings.Join(c.Of, "|") }
 
-// Version returns the version number, such as "0.9.0", followed by "+" and the commit if the build recorded one.
+// Version returns the version number, such as "1.0.0", followed by "+" and the commit if the build recorded one.
 func Version() string { return buildinfo.Version() }
 
 // Here is a command line of one of our programs for the shell and the folder in which this

@@ -8,7 +8,7 @@ import (
 )
 
 // Number is the version of this source code. Its release is tagged "v" + Number. ci/release reads this line.
-const Number = "0.9.0"
+const Number = "1.0.0"
 
 const module = "github.com/omnirelay/leadership"
 
@@ -16,7 +16,7 @@ const module = "github.com/omnirelay/leadership"
 var release string
 
 // Version returns [Number]. If the build recorded its commit, the result also has the first 12 digits of the commit,
-// as in "0.9.0+0123456789ab", and ends with ".dirty" if there were uncommitted changes.
+// as in "1.0.0+0123456789ab", and ends with ".dirty" if there were uncommitted changes.
 func Version() string { return version() }
 
 var version = sync.OnceValue(readVersion) // each new session is labelled with it
