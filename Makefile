@@ -135,7 +135,7 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
-	go test $(TEST_FLAGS) -timeout 90m -run TestAScopeThatDoesNotFit ./leadershiptest
+	go test $(TEST_FLAGS) -timeout 90m -run TestAScopeThatDoesNotFit ./tests/virtualcluster
 	go test $(TEST_FLAGS) ./tests/placement
 
 .PHONY: coverage-floors

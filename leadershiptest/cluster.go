@@ -10,7 +10,6 @@ package leadershiptest
 
 import (
 	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,9 +20,8 @@ import (
 // of the test, because they fail the test if they cannot succeed.
 type Cluster struct {
 	*Network
-	inner  *testcluster.Cluster
-	t      testing.TB
-	clocks sync.Map // of members: *testcluster.Clock, by machine
+	inner *testcluster.Cluster
+	t     testing.TB
 }
 
 // Options configures a [Cluster].
@@ -40,13 +38,7 @@ type Options struct {
 // The nodes use no gossip or HTTP/3, run no members of their own, and sign no tokens.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	return startForming(t, o, 0)
-}
-
-// startForming is Start with a value for the setting formationMembers.
-func startForming(t testing.TB, o Options, members uint32) *Cluster {
-	t.Helper()
-	inner := testcluster.Start(t, testcluster.Options{Latency: o.Latency, Logger: o.Logger, FormationMembers: members})
+	inner := testcluster.Start(t, testcluster.Options{Latency: o.Latency, Logger: o.Logger})
 	return &Cluster{Network: &Network{links: inner.Network}, inner: inner, t: t}
 }
 

@@ -2,8 +2,6 @@ package leadershiptest
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/fence"
@@ -25,24 +23,14 @@ func (c *Cluster) ScopeCordons() controlpb.LeadershipScopeCordonServiceClient {
 // waits like [Cluster.AwaitLeader]. A transfer names a member id, so give each client its own.
 func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), testcluster.Patience)
-	defer cancel()
-	c.inner.Await(fmt.Sprintf("%s to have a leader, and %s to stand for it", scope, to.MemberID()), func() bool {
-		_, err := c.Registry().Transfer(ctx, &controlpb.TransferRequest{RequestId: rand.Text(), Scope: scope, ToMember: to.MemberID()})
-		return err == nil
-	})
-	return c.AwaitLeader(scope, to)
+	return c.inner.Transfer(scope, to)
 }
 
 // AwaitLeader advances time until a member leads a scope and its function has blocked or returned. It fails the
 // test after five virtual minutes.
 func (c *Cluster) AwaitLeader(scope string, member *client.Client) (t client.Token) {
 	c.t.Helper()
-	c.inner.Await(fmt.Sprintf("%s to lead %s", member.MemberID(), scope), func() (leads bool) {
-		t, leads = member.Holds(scope)
-		return leads
-	})
-	return t
+	return c.inner.AwaitLeader(scope, member)
 }
 
 // Guard returns a guard for a resource that starts now. A guard refuses stale fencing tokens.

@@ -1,5 +1,5 @@
 // Package testcluster runs three real nodes in virtual time, on a network and disks in memory. Package leadershiptest offers
-// it to users, so its messages carry that name. The swarm also reaches into the nodes.
+// it to users, so its messages carry that name. Our own tests also reach into the nodes.
 package testcluster
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,7 +50,8 @@ type Cluster struct {
 	Authority *transport.Authority
 	Operator  *client.Client // on a machine that nothing happens to
 
-	t testing.TB
+	t      testing.TB
+	clocks sync.Map // of members: *Clock, by machine
 }
 
 // Start starts the nodes and returns when they are ready. It must be called within [synctest.Test].

@@ -1,4 +1,4 @@
-// Package direct_test runs copies in direct mode in virtual time. Like the tests of leadershiptest, these run without the
+// Package direct_test runs copies in direct mode in virtual time. Like tests/virtualcluster, these run without the
 // race detector, whose runtime can crash with this many timers in a synctest bubble. The tests of the PostgreSQL driver
 // run copies under it.
 package direct_test
