@@ -134,16 +134,16 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --seeds 1..5
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
-	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
+	ci/sweep $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
 	go test $(TEST_FLAGS) -timeout 90m -run TestAScopeThatDoesNotFit ./tests/virtualcluster
 	go test $(TEST_FLAGS) ./tests/placement
 
 .PHONY: coverage-floors
-coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverage of each file of core
-	ci/swarm $(SIM_SEEDS) rewrite
+coverage-floors: ## Rewrite the floors that make sim puts on the simulator's coverage of each file of core
+	ci/sweep $(SIM_SEEDS) rewrite
 
 .PHONY: mutants
-mutants: ## Count how many of MUTANTS (200) mechanical changes to core the swarm catches; takes hours, and resumes
+mutants: ## Count how many of MUTANTS (200) mechanical changes to core the simulator catches; takes hours, and resumes
 	go run ./ci/mutants -mutants $(MUTANTS) -sample $(MUTANT_SAMPLE) -seeds $(SIM_SEEDS) -named $(MUTANT_NAMED)
 
 .PHONY: explore

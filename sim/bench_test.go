@@ -30,7 +30,7 @@ func BenchmarkSizes(b *testing.B) {
 	}
 }
 
-// BenchmarkDefault runs the first 30 seeds of the default swarm.
+// BenchmarkDefault runs the first 30 seeds of the default sweep.
 func BenchmarkDefault(b *testing.B) {
 	for b.Loop() {
 		for seed := range uint64(30) {

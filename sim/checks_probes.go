@@ -8,7 +8,7 @@ import (
 )
 
 // A coverage probe counts how often the runs reach one feature of the service. A checker proves nothing about a
-// feature that no run reaches, so a default swarm fails if it misses a probe in mustHit.
+// feature that no run reaches, so a default sweep fails if it misses a probe in mustHit.
 
 // probeRuns counts the runs themselves.
 const probeRuns = "runs"
@@ -58,14 +58,14 @@ func (w *World) probeDelivered(m *core.ReplicaMessage) {
 	}
 }
 
-// expectedProbes are probes that a default swarm of so many runs must hit.
+// expectedProbes are probes that a default sweep of so many runs must hit.
 type expectedProbes struct {
 	runs  int
 	only  Log // empty: any
 	names []string
 }
 
-// mustHit gives each probe so many runs that a swarm misses it by chance less than once in 100,000 swarms.
+// mustHit gives each probe so many runs that a sweep misses it by chance less than once in 100,000 sweeps.
 var mustHit = []expectedProbes{
 	{runs: 30, names: []string{ // at least two runs in five hit these
 		"DRAIN_REQUESTED drain", "DRAIN_REQUESTED rebalance", "DRAIN_REQUESTED retire", "DRAIN_REQUESTED transfer",
@@ -106,7 +106,7 @@ var mustHit = []expectedProbes{
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 
-// missingProbes lists the probes that a default swarm should have hit in its runs, and did not.
+// missingProbes lists the probes that a default sweep should have hit in its runs, and did not.
 func missingProbes(s *Stats, log Log) []string { return unhit(s, log, s.Probes[probeRuns]) }
 
 func unhit(s *Stats, log Log, runs int) (missing []string) {

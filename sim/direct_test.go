@@ -23,7 +23,7 @@ func TestDirectSeedsPassAndTracingChangesNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyALargeDirectSwarmMustReachEveryProbe(t *testing.T) {
+func TestOnlyALargeDirectSweepMustReachEveryProbe(t *testing.T) {
 	small, large := copies.Missing(map[string]int{probeRuns: 1}), copies.Missing(map[string]int{probeRuns: 300})
 	if len(small) > 0 || len(large) == 0 {
 		t.Errorf("one run misses %q, and 300 runs miss %q", small, large)

@@ -42,7 +42,7 @@
 // several times the seeds needed, because every change to core alters the runs. Run a few hundred seeds on each log to find
 // false alarms.
 //
-// # What the default swarm leaves out
+// # What the default sweep leaves out
 //
 //   - Old nodes are today's code with a lower protocol version.
 //   - Disks are not damaged, wiped or rolled back in a seed that changes its nodes. A rollback that loses votes is not mixed

@@ -33,7 +33,7 @@ func (r *Report) Violated(looked []check.Property) (check.Violation, bool) {
 	return r.Violations[i], true
 }
 
-// Stats counts what happened in a run, or in a swarm of runs.
+// Stats counts what happened in a run, or in a sweep of runs.
 type Stats struct {
 	Elections           map[string]int // by what made the scope vacant
 	Expiries            int            // sessions
@@ -118,13 +118,13 @@ func sum(total, counts map[string]int) map[string]int {
 // Causes lists the causes of elections, sorted.
 func (s *Stats) Causes() []string { return slices.Sorted(maps.Keys(s.Elections)) }
 
-// causesOfElections are the causes that a swarm must have seen.
+// causesOfElections are the causes that a sweep must have seen.
 var causesOfElections = []string{
 	core.ReasonScopeDeclared, core.ReasonExpired, core.ReasonResigned, core.ReasonSessionEnded, core.ReasonReplaced,
 	core.AskTransfer, core.AskDrain, core.AskRebalance,
 }
 
-// Missing names what a swarm over every fault should have seen and did not: a simulator that
+// Missing names what a sweep over every fault should have seen and did not: a simulator that
 // no longer reaches something must not look like a success.
 func (s *Stats) Missing(log Log) []string {
 	if log == LogDirect {

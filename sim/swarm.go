@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// Swarm runs many seeds of one scenario in parallel.
+// Swarm runs a sweep, which is many seeds of one scenario, in parallel. It implements the command simrun swarm.
 type Swarm struct {
 	Options Options // of every run; the seed is the run's own
 	// From and To bound the seeds, both included. With a Budget, seeds from From on are run
@@ -22,7 +22,7 @@ type Swarm struct {
 	Done func(Report)
 }
 
-// Total is the result of a swarm.
+// Total is the result of a sweep.
 type Total struct {
 	Runs      int
 	Failed    []Report
@@ -31,10 +31,10 @@ type Total struct {
 	Stats     Stats
 }
 
-// maxFailed is how many failed runs a swarm keeps before it stops.
+// maxFailed is how many failed runs a sweep keeps before it stops.
 const maxFailed = 16
 
-// Run runs the swarm.
+// Run runs the sweep.
 func (s *Swarm) Run() Total {
 	started := time.Now()
 	var (

@@ -34,8 +34,8 @@ func named(t *testing.T, name string) Scenario {
 // clean runs seeds of a scenario, and fails on any violation.
 func clean(t *testing.T, s Scenario, log Log, from, to uint64) Total {
 	t.Helper()
-	swarm := Swarm{Options: Options{Scenario: s, Log: log}, From: from, To: to, Jobs: 2}
-	total := swarm.Run()
+	sweep := Swarm{Options: Options{Scenario: s, Log: log}, From: from, To: to, Jobs: 2}
+	total := sweep.Run()
 	for _, r := range total.Failed {
 		t.Errorf("%s\n%s", s.Name, Explain(Options{Seed: r.Seed, Scenario: s, Log: log}))
 	}
@@ -147,9 +147,9 @@ func TestSharedMessagesAreNotModified(t *testing.T) {
 	}
 }
 
-func TestSwarmKeepsItsBudget(t *testing.T) {
-	swarm := Swarm{Options: Options{Scenario: named(t, "steady")}, From: 1, Budget: 50 * time.Millisecond, Jobs: 1}
-	if total := swarm.Run(); total.Runs == 0 || total.Wall > 5*time.Second {
+func TestASweepKeepsItsBudget(t *testing.T) {
+	sweep := Swarm{Options: Options{Scenario: named(t, "steady")}, From: 1, Budget: 50 * time.Millisecond, Jobs: 1}
+	if total := sweep.Run(); total.Runs == 0 || total.Wall > 5*time.Second {
 		t.Errorf("%d runs in %v", total.Runs, total.Wall)
 	}
 }
@@ -170,7 +170,7 @@ func TestRefusedSetUpIsReported(t *testing.T) {
 	}
 }
 
-func TestMissedProbeFailsALongSwarm(t *testing.T) {
+func TestMissedProbeFailsALongSweep(t *testing.T) {
 	s := Run(Options{Seed: 1, Scenario: named(t, "steady")}).Stats
 	for runs, want := range map[int]bool{1: false, 100: true} {
 		s.Probes[probeRuns] = runs
@@ -186,7 +186,7 @@ func TestAnUnsetLimitIsTheDefault(t *testing.T) {
 	clean(t, s, LogRaft, 1, 1)
 }
 
-func TestASwarmReportsAStepThatNeverEnds(t *testing.T) {
+func TestASweepReportsAStepThatNeverEnds(t *testing.T) {
 	w, release := newWorld(Options{Seed: 7, Scenario: named(t, "steady")}), make(chan struct{})
 	defer close(release)
 	w.At(0, func() {

@@ -31,7 +31,7 @@ func TestFloors(t *testing.T) {
 	}
 	for want, covered := range map[string]map[string]int{
 		"<nil>": {"core/a.go": 87},
-		"core/a.go: the swarm covers 86.0% (86 of 100 statements), and the floor is 87%": {"core/a.go": 86},
+		"core/a.go: the sweep covers 86.0% (86 of 100 statements), and the floor is 87%": {"core/a.go": 86},
 		"core/new.go has no floor": {"core/a.go": 90, "core/new.go": 100},
 		"core/a.go has a floor":    {"core/renamed.go": 90},
 		"covers no file of core":   {},

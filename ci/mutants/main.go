@@ -1,15 +1,15 @@
 // Command mutants measures the simulator with bugs that nobody chose. It draws a seeded sample of mechanical changes to
-// core, builds one program that holds them all, and reports which of them the default swarm catches, and which others
+// core, builds one program that holds them all, and reports which of them the default sweep catches, and which others
 // the named scenarios catch. Run it with make mutants.
 //
 // A mutant flips a comparison, drops a condition, drops a statement, or swaps a field for another of the same type.
 // Generated code, constants and the text of messages are left out. Any change to core gives another sample.
 //
-// The swarm first runs without a mutant, and records the runs in which each mutant would have had another value. Each
-// mutant then gets only those runs, so a survivor costs up to one whole swarm. A mutant is caught if a run violates a
+// The sweep first runs without a mutant, and records the runs in which each mutant would have had another value. Each
+// mutant then gets only those runs, so a survivor costs up to one whole sweep. A mutant is caught if a run violates a
 // property, panics, uses over 2 GiB or hangs. The named scenarios run only for the others, and are counted separately.
 //
-// The score counts equivalent and unreached mutants as misses, and also those that only keep the swarm from reaching a
+// The score counts equivalent and unreached mutants as misses, and also those that only keep the sweep from reaching a
 // required event. Results are kept in bin/mutants. Any change to the code, the sample or the seeds starts a new study.
 package main
 
@@ -36,9 +36,9 @@ import (
 )
 
 const (
-	// maxSeeds is the size limit of a swarm.
+	// maxSeeds is the size limit of a sweep.
 	maxSeeds = 100_000
-	// directPerSeed is how many seeds direct mode gets for each seed of the other logs, as in ci/swarm.
+	// directPerSeed is how many seeds direct mode gets for each seed of the other logs, as in ci/sweep.
 	directPerSeed   = 3
 	defaultScenario = "default"
 )
@@ -46,8 +46,8 @@ const (
 func main() {
 	size := flag.Int("mutants", 200, "size of the sample")
 	seed := flag.Uint64("sample", 1, "seed of the sample")
-	seeds := flag.String("seeds", "1..100", "seeds of the swarm, on each log; direct mode gets three times as many")
-	named := flag.Uint64("named", 1, "seeds of each named scenario, for the mutants that the swarm misses")
+	seeds := flag.String("seeds", "1..100", "seeds of the sweep, on each log; direct mode gets three times as many")
+	named := flag.Uint64("named", 1, "seeds of each named scenario, for the mutants that the sweep misses")
 	jobs := flag.Int("jobs", runtime.GOMAXPROCS(0), "number of runs in parallel")
 	dir := flag.String("dir", "bin/mutants", "directory for the build and the results")
 	flag.Parse()

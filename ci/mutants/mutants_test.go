@@ -150,7 +150,7 @@ func TestNamedScenariosAreCountedSeparately(t *testing.T) {
 	}
 }
 
-func TestASwarmThatFailsWithoutAMutantIsRefused(t *testing.T) {
+func TestASweepThatFailsWithoutAMutantIsRefused(t *testing.T) {
 	s := &study{runs: []run{{Log: "raft", Seed: 1}}, jobs: 1, dir: t.TempDir(), progress: io.Discard}
 	s.simulate = func(context.Context, run, int, time.Duration) (out outcome, err error) {
 		out.Failure = "Durable"

@@ -26,7 +26,7 @@ func (t tally) with(v verdict) tally {
 	return t
 }
 
-// report prints the mutants that the default swarm has not caught, and then the counts.
+// report prints the mutants that the default sweep has not caught, and then the counts.
 func (s *study) report(w io.Writer) error {
 	var total tally
 	for i, m := range s.sample {
@@ -39,7 +39,7 @@ func (s *study) report(w io.Writer) error {
 	s.printCounts(table, "FILE", func(m *mutant) string { return m.source.Name })
 	s.printCounts(table, "PACKAGE", func(m *mutant) string { return path.Dir(m.source.Name) })
 	s.printCounts(table, "KIND", func(m *mutant) string { return m.kind })
-	fmt.Fprintf(table, "the default swarm caught %d of %d mutants (%d%%), and the named scenarios %d more; %d survived, and %d were never reached\n",
+	fmt.Fprintf(table, "the default sweep caught %d of %d mutants (%d%%), and the named scenarios %d more; %d survived, and %d were never reached\n",
 		total.caught, len(s.sample), 100*total.caught/len(s.sample), total.named, total.survived, total.unreached)
 	return table.Flush()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/omnirelay/leadership/ci/mutants/active"
 )
 
-// run is one run of the default swarm or of a named scenario.
+// run is one run of the default sweep or of a named scenario.
 type run struct {
 	Log      string
 	Seed     uint64
@@ -56,10 +56,10 @@ func (v verdict) String() string {
 	return fmt.Sprintf("survived; it changed %d of the %d runs that reach it", v.Changed, v.Runs)
 }
 
-// study runs the swarm against each mutant of a sample.
+// study runs the sweep against each mutant of a sample.
 type study struct {
 	sample []*mutant
-	runs   []run // those of the default swarm come first
+	runs   []run // those of the default sweep come first
 	jobs   int
 	dir    string // keeps the results, so that an interrupted study resumes
 	// simulate makes a run with a mutant, 0: none. The run counts as a hang after limit of CPU time.

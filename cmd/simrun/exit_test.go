@@ -51,7 +51,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// What a swarm prints to repeat a failure does so when it is pasted.
+// What simrun swarm prints to repeat a failure does so when it is pasted.
 func TestAgainRepeatsARun(t *testing.T) {
 	out, _ := exec.Command("simrun", "swarm", "--plant", "successor-before-ack", "--seeds", "1..10").CombinedOutput()
 	_, line, found := strings.Cut(string(out), "again: ")

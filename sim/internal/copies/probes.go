@@ -18,12 +18,12 @@ const (
 
 const probeRuns = "runs"
 
-// enoughRuns is the size from which a swarm must reach every feature and probe.
+// enoughRuns is the size from which a sweep must reach every feature and probe.
 const enoughRuns = 300
 
 func (w *World) probe(name string) { w.result.Probes[name]++ }
 
-// Missing names what a swarm with these probes should have reached and did not.
+// Missing names what a sweep with these probes should have reached and did not.
 func Missing(probes map[string]int) []string {
 	if probes[probeRuns] < enoughRuns {
 		return nil

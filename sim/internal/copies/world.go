@@ -1,7 +1,7 @@
 // Package copies simulates direct mode, in which the copies of an application share only a store. Each copy runs the
 // real replica, member and store client. mix.go has the faults.
 //
-// A swarm of 300 seeds must reach every probe in probes.go, and the injected bugs are sim/plants/direct-.plant. A broken
+// A sweep of 300 seeds must reach every probe in probes.go, and the injected bugs are sim/plants/direct-.plant. A broken
 // assumption of docs/internals/safety.md suspends only the promises that depend on it. A dead session must end, and every
 // shard must have a leader, within 1.03 TTL and 1.75 s of the last fault or jump, or 4 s more if a cold start can delay it.
 // The simulation omits:
