@@ -151,7 +151,7 @@ explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m
 	ci/explore $(SIM_BUDGET) $(FUZZ_TIME) $(EXPLORE_SEED)
 
 .PHONY: try
-try: build ## Inject the bug in the file PLANT and see whether the simulator catches it; see CONTRIBUTING.md
+try: build ## Inject the bug in the file PLANT and see whether the simulator catches it; see docs/internals/simulator.md
 	bin/simrun selftest $(basename $(notdir $(PLANT)))
 
 .PHONY: fuzz

@@ -38,9 +38,9 @@
 //   - sim/check sees whole histories.
 //
 // Name and describe the property in sim/check/check.go, and report violations with checks.failf. Derive the expected result
-// from the manual, not from the code. Then inject a bug (see CONTRIBUTING.md) that it catches in the scenario default. Allow
-// several times the seeds needed, because every change to core alters the runs. Run a few hundred seeds on each log to find
-// false alarms.
+// from the manual, not from the code. Then inject a bug (see docs/internals/simulator.md) that it catches in the scenario
+// default. Allow several times the seeds needed, because every change to core alters the runs. Run a few hundred seeds on each
+// log to find false alarms.
 //
 // # What the default sweep leaves out
 //

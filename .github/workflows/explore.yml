@@ -1,4 +1,4 @@
-# Looks for new bugs every night, with new seeds and the fuzz corpus of the night before. See CONTRIBUTING.md.
+# Looks for new bugs every night, with new seeds and the fuzz corpus of the night before. See docs/internals/checks.md.
 name: explore
 
 on:

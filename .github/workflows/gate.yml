@@ -1,4 +1,4 @@
-# Runs each step of ci/full in a job of its own, and shorter checks on macOS, Windows and arm64. See CONTRIBUTING.md.
+# Runs each step of ci/full in a job of its own, and shorter checks on macOS, Windows and arm64. See docs/internals/checks.md.
 name: gate
 
 on:

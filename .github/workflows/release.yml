@@ -1,4 +1,4 @@
-# Builds the archives and the Python and Node.js packages for a version tag, and attaches them to a draft release. See CONTRIBUTING.md.
+# Builds the archives and the Python and Node.js packages for a version tag, and attaches them to a draft release. See docs/internals/checks.md.
 name: release
 
 on:

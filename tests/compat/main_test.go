@@ -15,7 +15,7 @@
 //     and jobs that one version completes and the other skips.
 //   - Outcomes: a name can stay while its meaning changes, so TestOutcomes repeats the scenarios in testdata/outcomes.
 //
-// TestFaults uses the same builds to run the clients under faults; see CONTRIBUTING.md.
+// TestFaults uses the same builds to run the clients under faults; see docs/internals/checks.md.
 //
 // With -short, the tests still compare the names and open the fixtures of every release. Upgrades, programs and outcomes then
 // cover only the newest release, on raft and PostgreSQL.
