@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/downgrade"
 	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/trust/renewal"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -66,7 +67,7 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 }
 
 func refusesCredential(err error) bool {
-	return status.Code(err) == codes.Unauthenticated || errors.Is(err, errRenewed)
+	return status.Code(err) == codes.Unauthenticated || errors.Is(err, renewal.ErrRenewed)
 }
 
 // failsInTLS reads the error's text, because gRPC keeps nothing else of a failed handshake.

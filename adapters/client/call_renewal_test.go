@@ -75,9 +75,9 @@ func TestRotationFailsNoCall(t *testing.T) {
 	files := func(longer time.Duration) func(*rotation) Dialer {
 		return func(r *rotation) Dialer {
 			from := time.Now()
-			return newRenewal(func() (_, _ time.Time) {
+			return Dialer(r.dial).renewing(func() (_, _ time.Time) {
 				return from, from.Add(time.Hour + time.Duration(r.current.Load())*longer)
-			}, slog.New(slog.DiscardHandler)).dialer(r.dial)
+			}, slog.New(slog.DiscardHandler))
 		}
 	}
 	for name, dialer := range map[string]func(*rotation) Dialer{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/overtime"
+	"github.com/omnirelay/leadership/internal/trust/renewal"
 	"github.com/omnirelay/leadership/internal/trust/tokenfile"
 )
 
@@ -67,7 +68,13 @@ func credentialDialer(o *Options, holdsLease func() bool, contact *overtime.Cont
 	if certificates == nil {
 		return dial, nil
 	}
-	return newRenewal(func() (from, until time.Time) { return o.validity(certificates) }, o.Logger).dialer(dial), nil
+	return Dialer(dial).renewing(func() (from, until time.Time) { return o.validity(certificates) }, o.Logger), nil
+}
+
+// renewing returns a dialer whose connections are replaced when their certificate is renewed.
+func (dial Dialer) renewing(validity func() (from, until time.Time), logger *slog.Logger) Dialer {
+	dated := renewal.New(validity, logger).Dialer(func(endpoint string) (renewal.Conn, error) { return dial(endpoint) })
+	return func(endpoint string) (Conn, error) { return dated(endpoint) }
 }
 
 // proofOf returns the settings of one connection, as the files stand then, and the client's certificate if it has one.

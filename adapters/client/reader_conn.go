@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
-	"github.com/omnirelay/leadership/wire/controlpb"
+	"github.com/omnirelay/leadership/internal/trust/renewal"
 )
 
 // orAnonymous returns a dialer whose connections go without clients.read if a node refuses it but allows anonymous reads.
@@ -56,11 +56,11 @@ func (c *readerConn) choose(ctx context.Context) Conn {
 	if c.chosen != nil {
 		return c.chosen
 	}
-	switch refusal := tryRead(ctx, c.with); {
+	switch refusal := renewal.TryRead(ctx, c.with); {
 	case admitted(refusal):
 		c.chosen, _ = c.with, c.closeWithout() // Close reports the error
 	case mayRefuseReader(refusal):
-		if err := tryRead(ctx, c.without); admitted(err) {
+		if err := renewal.TryRead(ctx, c.without); admitted(err) {
 			c.warn(refusal)
 			c.chosen, _ = c.without, c.closeWith()
 		} else if denied(err) {
@@ -78,13 +78,11 @@ func admitted(err error) bool { return err == nil || unanswered(err) && isRefusa
 
 // mayRefuseReader includes broken connections, because a refused certificate can look like one. It excludes slow and busy nodes.
 func mayRefuseReader(err error) bool {
-	return denied(err) || unanswered(err) && !isThere(err) && !errors.Is(err, errRenewed)
+	return denied(err) || unanswered(err) && !isThere(err) && !errors.Is(err, renewal.ErrRenewed)
 }
 
-func tryRead(ctx context.Context, conn Conn) error {
-	_, err := controlpb.NewLeadershipMeshServiceClient(conn).ListNodes(ctx, &controlpb.ListNodesRequest{})
-	return err
-}
+// Outdated passes [renewal.Outdated] on.
+func (c *readerConn) Outdated() bool { return renewal.Outdated(c.with) }
 
 func (c *readerConn) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	return c.choose(ctx).Invoke(ctx, method, args, reply, options...)

@@ -51,7 +51,7 @@ func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
 		files.issue(90 * day)
 		var mu sync.Mutex // a trial dials in its own goroutine
 		var dialled []*expiredConn
-		pool := newConnections(newRenewal(files.validity, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) {
+		pool := newConnections(files.dialer(slog.DiscardHandler, func(string) (Conn, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			dialled = append(dialled, &expiredConn{})
@@ -102,6 +102,36 @@ func (f *certificateFiles) validity() (from, until time.Time) {
 	return dates[0], dates[1]
 }
 
+func (f *certificateFiles) dialer(log slog.Handler, dial Dialer) Dialer {
+	return dial.renewing(f.validity, slog.New(log))
+}
+
+// A client with only clients.read has further layers around its connections.
+func TestAReaderThatOnlyPollsLeavesItsOldConnection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var files certificateFiles
+		files.issue(time.Hour)
+		dial := func(string) (Conn, error) { return &expiredConn{}, nil }
+		pool := newConnections(files.dialer(slog.DiscardHandler, dial).orAnonymous(dial, nil).explaining("only for reading"))
+		poll := func() *connection {
+			conn, err := pool.use("node:1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn.release()
+			synctest.Wait()
+			return conn
+		}
+		first := poll()
+		files.issue(2 * time.Hour)
+		time.Sleep(45 * time.Minute)
+		poll() // starts the trial
+		if poll() == first {
+			t.Error("the connection with the old certificate is still used")
+		}
+	})
+}
+
 // Nodes warn of a certificate of one hour after 45 minutes.
 func TestAClientThatOnlyWatchesLeavesItsOldConnection(t *testing.T) {
 	for renewed, limit := range map[time.Duration]time.Duration{time.Minute: 45 * time.Minute, 50 * time.Minute: 51 * time.Minute} {
@@ -109,7 +139,7 @@ func TestAClientThatOnlyWatchesLeavesItsOldConnection(t *testing.T) {
 			var files certificateFiles
 			files.issue(time.Hour)
 			time.AfterFunc(renewed, func() { files.issue(time.Hour) })
-			conn, _ := newRenewal(files.validity, slog.New(slog.DiscardHandler)).dialer(func(string) (Conn, error) { return &expiredConn{}, nil })("node:1")
+			conn, _ := files.dialer(slog.DiscardHandler, func(string) (Conn, error) { return &expiredConn{}, nil })("node:1")
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			events, _ := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "")
@@ -126,7 +156,7 @@ func TestARefusedRenewalEndsNoStream(t *testing.T) {
 		var trusted atomic.Bool
 		var log strings.Builder
 		files.issue(time.Hour)
-		dial := newRenewal(files.validity, slog.New(slog.NewTextHandler(&log, nil))).dialer(func(string) (Conn, error) {
+		dial := files.dialer(slog.NewTextHandler(&log, nil), func(string) (Conn, error) {
 			return &expiredConn{refusesTrial: !trusted.Load()}, nil
 		})
 		conn, _ := dial("node:1")

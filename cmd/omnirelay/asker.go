@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,13 +63,14 @@ type asker struct {
 	printer
 	options
 
-	cluster   *client.Cluster // an empty one: there is no cluster file
-	tls       *tls.Config
-	token     *watched.Files[string] // nil without a bearer token
-	urls      map[string]string      // by address, of the nodes that are called over HTTP
-	roles     []string               // that will do
-	presented string                 // the role of the certificate that is shown; empty: none is
-	heard     time.Time              // when a node answered last
+	cluster   *client.Cluster            // an empty one: there is no cluster file
+	tls       *tls.Config                // as read at the start
+	latestTLS atomic.Pointer[tls.Config] // as read last; nil: at the start
+	token     *watched.Files[string]     // nil without a bearer token
+	urls      map[string]string          // by address, of the nodes that are called over HTTP
+	roles     []string                   // that will do
+	presented string                     // the role of the certificate that is shown; empty: none is
+	heard     time.Time                  // when a node answered last
 
 	direct    *direct.Copy // nil: a cluster of nodes is asked
 	storeName string
@@ -111,7 +113,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 		return err
 	}
 	a.Client, err = client.New(client.Options{Endpoints: nodes, OnlyEndpoints: a.node != "" || len(a.urls) > 0, Logger: slog.New(slog.DiscardHandler),
-		Dial: func(address string) (client.Conn, error) { return a.dial(address, a.currentTLS) }})
+		Dial: a.renewingDialer()})
 	if err != nil {
 		return fmt.Errorf("--grpc-url, or grpc in the cluster file: %w", err)
 	}
@@ -213,12 +215,12 @@ func (a *asker) readTLS() (config *tls.Config, err error) {
 }
 
 // currentTLS reads the files again for a new connection, so that a long-running command uses renewed certificates.
-// While the files are unusable, as in the middle of a renewal, it returns what was read at the start.
+// While the files are unusable, as in the middle of a renewal, it returns what was read last.
 func (a *asker) currentTLS() *tls.Config {
 	if config, err := a.readTLS(); err == nil {
-		return config
+		a.latestTLS.Store(config)
 	}
-	return a.tls.Clone()
+	return cmp.Or(a.latestTLS.Load(), a.tls).Clone()
 }
 
 // Invoke makes a call for as long as --timeout allows. A list comes whole, whoever answers for its pages.

@@ -45,7 +45,7 @@ func (a *asker) servePage(ctx context.Context) error {
 		return fmt.Errorf("no node URL is known: set http for the nodes in the cluster file")
 	}
 	listen := func(address string) (*http.Server, error) {
-		return page.ListenThrough(address, nodes, a.currentTLS, a.notingRefusal)
+		return page.ListenThrough(address, nodes, a.currentTLS, a.renewingTransport)
 	}
 	if a.direct != nil {
 		listen = func(address string) (*http.Server, error) {

@@ -41,7 +41,7 @@ func TestNewConnectionsUseRenewedCertificates(t *testing.T) {
 		t.Error("the old certificate or CA is still used")
 	}
 	write(own.Key, nil)
-	if len(a.currentTLS().Certificates) != 1 {
-		t.Error("no certificate is presented while the key is being replaced")
+	if now := a.currentTLS(); len(now.Certificates) != 1 || now.Certificates[0].Leaf.Equal(first.Certificates[0].Leaf) {
+		t.Error("the latest certificate is not presented while the key is being replaced")
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/trust/renewal"
 )
 
 // Explain adds the path, if any, to a node's refusal of the caller, and keeps its code and details. It returns other errors unchanged.
@@ -50,6 +52,9 @@ type tokenConn struct {
 	Conn
 	note string
 }
+
+// Outdated passes [renewal.Outdated] on.
+func (c *tokenConn) Outdated() bool { return renewal.Outdated(c.Conn) }
 
 func (c *tokenConn) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	return addNote(c.Conn.Invoke(ctx, method, args, reply, options...), c.note)
