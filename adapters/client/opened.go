@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
 )
 
 // Opened reports that this process now serves the shard that [Client.Run] made ctx for; see [Scope.ReportsOpen]. It does not
@@ -27,7 +28,7 @@ func Opened(ctx context.Context) error {
 
 // stand campaigns with the selector of s. mu is held.
 func (r *run) stand(sel *logpb.Selector, s Scope) error {
-	if r.job != nil && r.job.lock {
+	if r.job != nil && r.job.lock || jobcall.IsLock(r.ctx) {
 		return r.client.member.StandAsLock(sel, s.Priority)
 	}
 	if !s.ReportsOpen {

@@ -29,6 +29,9 @@ type campaign struct {
 
 func (j *Job) campaign(ctx context.Context) *campaign {
 	c := &campaign{recorded: j.once(), elected: make(chan election), ended: make(chan struct{}), done: make(chan struct{})}
+	if j.Lock {
+		ctx = jobcall.AsLock(ctx)
+	}
 	c.ctx, c.withdraw = context.WithCancelCause(ctx)
 	go func() {
 		defer close(c.done)

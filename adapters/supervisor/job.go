@@ -70,6 +70,9 @@ type Job struct {
 	Period time.Duration
 	// Schedule is like Period, and can also count weeks or months, or use a time zone. Set at most one of the three.
 	Schedule client.Period
+	// Lock says that the command is a one-off task and not a service. If it fails, only the caller is told, and an undeclared scope
+	// is idle afterwards, as after [client.Client.Lock]. It must not be combined with a key or a period.
+	Lock bool
 	// Attempts limits the runs of a key among all jobs, and MaxRunTime the time until the command is asked to stop as in a
 	// handover. Both need a key or a period, and 0 means no limit. See [client.Job].
 	Attempts   int
@@ -110,6 +113,8 @@ func (j *Job) Validate() error {
 		return errors.New("both a key and a period are set; use one of them")
 	case j.Period != 0 && j.Schedule != client.Period{}:
 		return errors.New("both a period and a schedule are set; use one of them")
+	case j.Lock && j.once():
+		return errors.New("a lock has no key or period; use either a lock or a job")
 	case !j.once() && (j.Attempts != 0 || j.MaxRunTime != 0):
 		return errors.New("a limit on attempts or on the run time needs a key or a period")
 	case j.Margin <= 0 || j.Grace < 0:
@@ -164,7 +169,7 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 		j.Note("the command was asked to stop, so its run does not count as a success")
 		jobcall.Stopped(ctx)
 	}
-	if failure != nil && !j.once() && !l.askedToStop() {
+	if failure != nil && !j.once() && !j.Lock && !l.askedToStop() {
 		jobcall.Failed(e.ctx)
 	}
 	if _, leads := j.left(e.token); leads && failure != nil && l.interrupted == nil && jobcall.IsBeforeExit(ctx) {

@@ -66,6 +66,9 @@ With --once or --once-per, CMD runs to success once among all hosts, and the oth
 running it. If CMD fails or its host dies, a host that is waiting runs it. CMD also gets LEADERSHIP_KEY,
 LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay jobs runs shows past runs.
 
+Without those flags, CMD is a service: if it fails, its scope is an outage until it is led again or retired.
+With --lock or --no-wait, CMD is a one-off task, as under flock, and only the exit code reports its failure.
+
 Exit codes:
   CMD's  CMD ended (128+n if signal n killed it)
   1      refused or failed
@@ -81,6 +84,7 @@ Exit codes:
 		Example: `  omnirelay run --scope billing/nightly --once-per 24h --quiet -- ./bill --all
   omnirelay run --scope billing/monthly --once-per 1mo --time-zone Europe/Berlin --attempts 3 -- ./invoice
   omnirelay run --scope db/migrate --once v42 -- ./migrate
+  omnirelay run --scope billing/deploy --lock -- ./deploy
   omnirelay run --scope billing/worker -- ./worker
   omnirelay run --store postgres://db/app --scope backup/nightly --once-per 24h -- ./backup`,
 		Args: cobra.ArbitraryArgs,
@@ -89,7 +93,7 @@ Exit codes:
 	cmd.Flags().SetInterspersed(false) // what follows CMD is CMD's
 	f := cmd.Flags()
 	f.StringVar(&r.plan.Job.Scope.ID, "scope", "", "scope to lead; it is declared if it does not exist")
-	f.BoolVar(&r.plan.Job.Scope.NoWait, "no-wait", false, "exit with 75 at once if another process leads")
+	f.BoolVar(&r.plan.Job.Scope.NoWait, "no-wait", false, "exit with 75 at once if another process leads; implies --lock, except for a job or with --lock=false")
 	f.BoolVarP(&r.plan.Quiet, "quiet", "q", false, "print progress and warnings only if the run fails; CMD's output is not affected")
 	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
 	f.Int32Var(&r.plan.Job.Scope.Priority, "priority", 0, "election priority; the candidate with the highest priority wins")
@@ -162,6 +166,9 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	job.Key, job.Period, job.Attempts, job.MaxRunTime = r.job.key, r.job.period, r.job.attempts, r.job.maxRunTime
 	job.OverdueAfter = r.job.overdueAfter
+	if cmd.Flags().Changed("lock") {
+		r.plan.Lock = &r.job.lock
+	}
 	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.plan.Quiet}
 	r.plan.Note, r.plan.Hint = notes.add, r.asker.hint
 	cmd.SetContext(jobcall.OnStopped(cmd.Context(), notes.flush))

@@ -13,11 +13,12 @@ import (
 	"github.com/omnirelay/leadership/internal/base/duration"
 )
 
-// jobFlags are the flags of `omnirelay run` that make its command a job.
+// jobFlags are the flags of `omnirelay run` that make its command a job or a lock.
 type jobFlags struct {
 	key, every, zone, overdue string
 	attempts                  int
 	maxRunTime                time.Duration
+	lock                      bool
 
 	// Set by check.
 	period       client.Period
@@ -32,6 +33,7 @@ func (j *jobFlags) define(cmd *cobra.Command) {
 	f.IntVar(&j.attempts, "attempts", 0, "how many runs of one key may begin among all hosts; 1 means at most once (default: no limit)")
 	f.DurationVar(&j.maxRunTime, "max-run-time", 0, "stop CMD after this long, and record the run as failed (default: no limit)")
 	f.StringVar(&j.overdue, "overdue-after", "", "report the job as overdue after this `duration` without a success, such as 80h or 32d (default: one and a half periods)")
+	f.BoolVar(&j.lock, "lock", false, "CMD is a one-off task and not a service, so its failure is not an outage of the scope")
 	cmd.MarkFlagsMutuallyExclusive("once", "once-per")
 }
 
@@ -39,6 +41,8 @@ func (j *jobFlags) define(cmd *cobra.Command) {
 func (j *jobFlags) check(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	switch {
+	case j.lock && (given("once") || given("once-per")):
+		return errors.New("--lock cannot be combined with --once or --once-per; a job already runs on one host at a time, so remove --lock")
 	case given("overdue-after") && !given("once") && !given("once-per"):
 		return errors.New("--overdue-after needs --once or --once-per")
 	case given("overdue-after") && !j.parseOverdue():

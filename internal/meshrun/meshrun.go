@@ -32,7 +32,8 @@ const (
 
 // Run is one start of omnirelay run. A zero duration means that its flag was not given.
 type Run struct {
-	Job                             client.Job // without a key or a period, the command is a service
+	Job                             client.Job // without a key or a period, the command is a service or a lock
+	Lock                            *bool      // nil if the flag was not given
 	TTL, Grace, StopWithin, Timeout time.Duration
 	Quiet                           bool
 	// Note receives progress messages.
@@ -55,6 +56,14 @@ func (r *Run) ttl() time.Duration {
 }
 
 func (r *Run) isJob() bool { return r.Job.Key != "" || r.Job.Period != client.Period{} }
+
+// isLock reports whether the command is a one-off task. A caller that does not wait cannot be a standby, so it is rarely a service.
+func (r *Run) isLock() bool {
+	if r.Lock != nil {
+		return *r.Lock
+	}
+	return r.Job.Scope.NoWait && !r.isJob()
+}
 
 // limit is how long to wait for the election, or 0 for no limit.
 func (r *Run) limit() time.Duration {
@@ -87,7 +96,7 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	job := &supervisor.Job{
 		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
 		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: pace / 10, Grace: cmp.Or(r.Grace, pace/5), StopWithin: r.StopWithin,
-		WaitFor: r.limit(), Signals: signals, Note: r.Note, Witness: w, Command: command,
+		WaitFor: r.limit(), Signals: signals, Note: r.Note, Witness: w, Command: command, Lock: r.isLock(),
 	}
 	if !r.began.IsZero() {
 		ctx = wallclock.WithStart(ctx, r.began)
