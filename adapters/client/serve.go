@@ -68,7 +68,7 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 	defer c.mu.Unlock()
 	defer r.poke()
 	if stale, ok := fence.StaleFrom(err); ok {
-		r.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
+		l.saw(stale)
 	}
 	r.noteFailure(l, err)
 	rest := r.restAfter(l, c.clock.Now().Sub(began), err)

@@ -43,14 +43,18 @@ func staleOf(scope, fence, required string) (*core.StaleError, bool) {
 // StaleResponse is [StaleFrom] for an HTTP response. It looks for status 409 with a problem document of the type
 // urn:omnirelay:problem:stale-token. The whole body remains readable afterwards.
 func StaleResponse(r *http.Response) (*core.StaleError, bool) {
-	if r == nil || r.StatusCode != http.StatusConflict {
+	if r == nil || r.Body == nil || r.StatusCode != http.StatusConflict {
 		return nil, false
 	}
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != wire.ProblemContentType {
 		return nil, false
 	}
-	data, _ := io.ReadAll(io.LimitReader(r.Body, maxProblem)) // who reads on is told what went wrong
-	r.Body = &reread{Reader: io.MultiReader(bytes.NewReader(data), r.Body), Closer: r.Body}
+	data, err := io.ReadAll(io.LimitReader(r.Body, maxProblem))
+	var rest io.Reader = r.Body
+	if err != nil {
+		rest = failedReader{err} // a body need not repeat its error
+	}
+	r.Body = &reread{Reader: io.MultiReader(bytes.NewReader(data), rest), Closer: r.Body}
 	var p Problem
 	_ = json.Unmarshal(data, &p) // what is no problem document says nothing
 	if p.Code != string(reasonStale) {
@@ -58,6 +62,10 @@ func StaleResponse(r *http.Response) (*core.StaleError, bool) {
 	}
 	return staleOf(p.Scope, decimal(p.Fence), decimal(p.Required))
 }
+
+type failedReader struct{ err error }
+
+func (r failedReader) Read([]byte) (int, error) { return 0, r.err }
 
 // reread is a body of which a part was read already.
 type reread struct {

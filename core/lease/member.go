@@ -69,8 +69,8 @@ type Member struct {
 	dueAt           core.Time // when to open a session, or to retry an unanswered opening or closing
 
 	// State of the session.
-	cursor       uint64       // highest revision seen from any replica
-	seen         []core.Claim // at most one claim: the highest fence led under in any session or required by a resource
+	cursor       uint64 // highest revision seen from any replica
+	refusals     refusals
 	ledUnder     []core.Claim // at most one claim: the highest fence led under in any session
 	viewPosition uint64       // Position of the latest view applied
 	// unshown holds the scopes that a full view, of which more parts follow, has not shown so far.
@@ -397,9 +397,6 @@ func (m *Member) Until(now core.Time) core.Time {
 func (m *Member) hasValidLease(now core.Time) bool {
 	return m.state == sessionOpen && m.leased && now < m.leaseUntil
 }
-
-// Saw records a fence that a resource required or the member led under.
-func (m *Member) Saw(c core.Claim) { m.seen = highest(m.seen, c) }
 
 // highest returns a list of one claim: c, unless had holds a fence that is at least as high.
 func highest(had []core.Claim, c core.Claim) []core.Claim {

@@ -42,6 +42,7 @@ func (m *Member) handleAck(a *core.Ack) {
 		m.sent = m.sent[i+1:]
 		m.repeating = m.resignationsWait()
 		m.extend(s.at)
+		m.refusals.delivered(s.at, m.now)
 		return
 	}
 }
@@ -123,7 +124,6 @@ func (m *Member) take(g core.Grant) {
 		return
 	}
 	delete(m.preparing, g.Scope)
-	m.Saw(core.Claim{Scope: g.Scope, Fence: g.Fence})
 	m.ledUnder = highest(m.ledUnder, core.Claim{Scope: g.Scope, Fence: g.Fence})
 	old, had := m.grants.get(g.Scope)
 	switch {

@@ -112,7 +112,7 @@ func (m *Member) sendKeepalive() {
 	m.keepaliveAt = m.now.Add(m.interval())
 	m.out = append(m.out, core.MemberMessage{Keepalive: &core.Keepalive{
 		Session: m.session, Number: m.number, Cursor: m.cursor, ViewPosition: m.viewPosition, Claims: m.claims(),
-		Seen: m.seen, Led: m.ledUnder,
+		Seen: m.seen(), Led: m.ledUnder,
 	}})
 }
 

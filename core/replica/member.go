@@ -28,6 +28,8 @@ type attachment struct {
 	ended     bool // the member was told that its session ended
 	// unanswered is the number of the latest keepalive; 0: it was acknowledged.
 	unanswered uint64
+	// refusal is set only in direct mode; see [Replica.holdRefusal].
+	refusal *core.Keepalive
 }
 
 func newAttachments() attachments {
@@ -140,6 +142,7 @@ func (r *Replica) forward(conn core.ConnID, k *core.Keepalive) {
 	switch {
 	case r.direct != nil:
 		r.direct.Renew(conn, k)
+		r.holdRefusal(k)
 	case r.env.Leading:
 		r.receiveForwarded(r.env.Config.ID, conn, k)
 	case r.env.Lead != 0:

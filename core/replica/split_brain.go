@@ -17,6 +17,8 @@ type splitBrain struct {
 	doubts map[core.SessionID]*doubt
 	// allowed limits the reports of this registrar in its term.
 	allowed core.Allowance
+	// refusals may include sessions that have ended since.
+	refusals []Refusal
 }
 
 // doubt is a claim that the log contradicts. It is usually a late one, so it is reported only when
@@ -47,6 +49,7 @@ func (r *Replica) receiveClaims(k *core.Keepalive) {
 	patience := s.TTL
 	if live {
 		r.reportSetBack(s.MemberID, k)
+		r.trackRefusal(&s, k)
 	} else {
 		patience = r.env.Registry.LongestTTL()
 	}
@@ -131,24 +134,23 @@ func (r *Replica) reportSplitBrain(p *logpb.SplitBrain) bool {
 // the member may err or lie. A guard's floor may be a token of another scope, or one more than the
 // latest token, so what a resource has required counts only if it is higher still.
 func (r *Replica) reportSetBack(member string, k *core.Keepalive) {
-	g := r.env.Registry
-	report := func(c core.Claim) bool {
-		lost := !g.Gave(c) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
-		if lost {
-			r.reportSplitBrain(&logpb.SplitBrain{Scope: c.Scope, MemberId: member, Fence: c.Fence, Reason: registry.SplitBrainSetBack})
-		}
-		return lost
+	report := func(c core.Claim) {
+		r.reportSplitBrain(&logpb.SplitBrain{Scope: c.Scope, MemberId: member, Fence: c.Fence, Reason: registry.SplitBrainSetBack})
 	}
-	for _, c := range k.Led {
-		if report(c) {
-			return
-		}
+	if i := slices.IndexFunc(k.Led, r.neverGave); i >= 0 {
+		report(k.Led[i])
+	} else if i := slices.IndexFunc(k.Seen, r.isOutOfReach); i >= 0 {
+		report(k.Seen[i])
 	}
-	for _, c := range k.Seen {
-		if c.Fence > g.NextFence() && report(c) {
-			return
-		}
-	}
+}
+
+func (r *Replica) neverGave(c core.Claim) bool {
+	return !r.env.Registry.Gave(c) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
+}
+
+// isOutOfReach reports whether a resource that requires c would refuse even the next leader.
+func (r *Replica) isOutOfReach(c core.Claim) bool {
+	return c.Fence > r.env.Registry.NextFence() && r.neverGave(c)
 }
 
 // reportGoneLeaders reports members that lead according to the log, but that gossip calls dead or
