@@ -124,6 +124,11 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 	}{
 		"two leaders":    {ruleExclusive, func(s staged) { s.lead(s.a, "x", 1); s.lead(s.b, "x", 2) }},
 		"repeated fence": {ruleFence, func(s staged) { s.end(s.lead(s.a, "x", 1), false, nil); s.lead(s.b, "x", 1) }},
+		"false rollback": {ruleRefusal, func(s staged) { s.judgeRefusals([]*controlpb.AuditRecord{{Reason: registry.SplitBrainSetBack}}) }},
+		"outage after a lock": {ruleOneOff, func(s staged) {
+			s.run(s.a.call(named), false, errWork)
+			s.judgeOneOffs([]*controlpb.Scope{{Id: named.Scope.ID}})
+		}},
 		"revoked caller": {ruleRevoked, func(s staged) { (&revocable{history: s.history}).served("a call", time.Minute) }},
 		"stale effect": {ruleNoStale, func(s staged) {
 			old, next := s.succession()

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -42,10 +43,13 @@ func (p *proc) runCommand(k task) {
 	if w.has(withDefaultTTL) {
 		run.TTL = 0
 	}
+	if k.lock && !k.Scope.NoWait { // which implies it
+		run.Lock = new(true)
+	}
 	if k.Scope.NoWait && k.timeout == 0 {
 		k.timeout = meshrun.NoWaitTimeout
 	}
-	m := &commandHost{p: p, task: k, call: p.call(k), durable: run.TTL == 0 && k.timeout == 0 && w.has(inDirectMode)}
+	m := &commandHost{p: p, task: k, call: p.call(k), durable: run.TTL == 0 && k.timeout == 0 && !k.lock && w.has(inDirectMode)}
 	w.with(func() { m.call.durable = m.durable })
 	c, err := p.meshRun(run, run.Member(p.options()))
 	if err == nil {
@@ -114,7 +118,7 @@ func (m *commandHost) Wait(told func()) (code int, exited bool) {
 	}
 	m.ran.Store(true)
 	w.with(func() { w.begin(t) })
-	over, lapsed := w.works(m.call, period, must(strconv.Atoi(m.env["LEADERSHIP_ATTEMPT"]))), false
+	over, lapsed := w.works(m.call, period, must(strconv.Atoi(cmp.Or(m.env["LEADERSHIP_ATTEMPT"], "0")))), false
 	t.write()
 	code, exited = m.execute(func() { lapsed = true; told() })
 	t.write() // a command never asks whether it leads

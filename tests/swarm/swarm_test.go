@@ -76,6 +76,8 @@ var worlds = []struct {
 	{"batches", 1, 4, drawBatches, (*world).playBatches},
 	// An issuer rotates its keys and fails, and nodes restart. Required: every node gives each token the documented answer.
 	{"issuer", 1, 4, drawIssuer, (*world).playIssuer},
+	// One-off commands fail, and a guard refuses late writes, or all writes. Required: only the last is reported.
+	{"refusals", 2, 8, drawRefusals, (*world).playRefusals},
 }
 
 // TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
