@@ -93,7 +93,7 @@ test-slow: ## Run the tests in ci/slow-tests.txt, which make test skips; needs o
 
 .PHONY: test-large
 test-large: ## Run the tests of the largest registries and the longest waits, which make test skips
-	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped|ALostLockIsAnOutageForAnHour)$$' ./core/registry ./internal/tool/backup ./internal/meshrun
+	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped|ALostLockIsAnOutageForAnHour)$$' ./core/registry/internal/apply ./internal/tool/backup ./internal/meshrun
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)

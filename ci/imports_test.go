@@ -10,7 +10,13 @@ import (
 const module = "github.com/omnirelay/leadership"
 
 // corePackages are those that run in the simulator as well as in production.
-var corePackages = []string{"./core", "./core/registry", "./core/lease", "./core/store", "./core/runqueue", "./core/log/...", "./core/internal/...", "./core/replica"}
+var corePackages = append([]string{"./core", "./core/lease", "./core/store", "./core/runqueue", "./core/log/...", "./core/internal/...", "./core/replica"},
+	registryPackages...)
+
+// registryPackages are the layers of the registry, from the bottom up.
+var registryPackages = []string{
+	"./core/registry/internal/rule", "./core/registry/internal/tables", "./core/registry/internal/election", "./core/registry/internal/apply", "./core/registry",
+}
 
 // coreImports is everything core may import that is not ours, with what it is for.
 // A package is added with a reason why the simulator loses nothing by it.

@@ -7,7 +7,6 @@ import (
 	"go/token"
 	"go/types"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,18 +15,19 @@ import (
 	"github.com/omnirelay/leadership/ci/protocols/switches"
 )
 
-// placementFiles hold the code that places shards. Files for earlier protocols, such as shard_stall_v8.go, do not count.
-var (
-	placementFiles = []string{
-		"core/internal/placement/*.go", "core/registry/shard_*.go",
-		"core/registry/election.go", "core/registry/lapse.go", "core/registry/owner.go", "core/registry/prepare.go",
-	}
-	earlierPlacement = regexp.MustCompile(`_v[1-8]\.go$`)
-)
+// placementCode names the code that places shards: whole files, and single functions of other files. The code for earlier protocols,
+// in policy_v8.go, does not count.
+var placementCode = []string{
+	"core/internal/placement/*.go", "core/registry/internal/*/shards.go", "core/registry/internal/election/shard_*.go",
+	"core/registry/internal/election/ballot.go", "core/registry/internal/election/forecast.go", "core/registry/internal/election/ranking.go",
+	"core/registry/internal/election/policy.go", "core/registry/internal/apply/shard_failures.go", "core/registry/internal/apply/handover_prepare.go",
+	"Scope.PassesOver", "Elector.NamedSuccessor", "Elector.DropsSuccessor",
+	"Machine.elect", "Machine.electNamed", "Machine.vacate", "Machine.vacateLapsed",
+}
 
-func matches(pattern string, file *gosource.File) bool {
-	matched, _ := path.Match(pattern, file.Name) // the patterns are valid
-	return matched && !earlierPlacement.MatchString(file.Name)
+func matches(pattern string, fn function) bool {
+	matched, _ := path.Match(pattern, fn.File.Name) // the patterns are valid
+	return matched || pattern == fn.name()
 }
 
 // finder collects the changes, and the edits that compile them in.
@@ -39,29 +39,29 @@ type finder struct {
 
 func findChanges(files []*gosource.File, releases []recorded.Release) (*finder, error) {
 	f := &finder{wraps: map[*gosource.File][]wrap{}, names: map[string]int{}}
-	functions := reachable(files, "Registry.Apply", "Registry.ApplyMembers")
-	for _, pattern := range placementFiles {
-		if !slices.ContainsFunc(functions, func(fn function) bool { return matches(pattern, fn.File) }) {
-			return nil, fmt.Errorf("Registry.Apply calls nothing in %s; update placementFiles in ci/protocols/changes.go", pattern)
+	functions := reachable(files, "Machine.Apply", "Machine.ApplyMembers")
+	for _, pattern := range placementCode {
+		if !slices.ContainsFunc(functions, func(fn function) bool { return matches(pattern, fn) }) {
+			return nil, fmt.Errorf("Registry.Apply calls nothing in %s; update placementCode in ci/protocols/changes.go", pattern)
 		}
 	}
-	uses := map[types.Object][]use{}
+	uses := map[string][]use{} // by name, because each package has its own copy of an imported constant
 	for _, fn := range functions {
 		for n := range ast.Preorder(fn.decl) {
 			f.addConditions(fn, n)
-			if rule := ruleAskedBy(fn, n); rule != nil {
+			if rule := ruleAskedBy(fn, n); rule != "" {
 				uses[rule] = append(uses[rule], use{fn, n.(*ast.CallExpr)})
 			}
 		}
 	}
 	if len(uses) == 0 {
-		return nil, fmt.Errorf("Registry.Apply never calls follows with a rule; update ruleAskedBy in ci/protocols/changes.go")
+		return nil, fmt.Errorf("Registry.Apply never calls Follows with a rule; update ruleAskedBy in ci/protocols/changes.go")
 	}
 	for _, file := range files {
 		for n := range ast.Preorder(file.Tree) {
 			if id, ok := n.(*ast.Ident); ok && isRule(file.Info.Defs[id]) {
 				rule := file.Info.Defs[id].(*types.Const)
-				f.addRule(file, id, previousProtocol(rule, releases), uses[rule])
+				f.addRule(file, id, previousProtocol(rule, releases), uses[rule.Name()])
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (f *finder) add(file *gosource.File, at ast.Node, c switches.Change) (numbe
 	return len(f.changes) - 1
 }
 
-// use is a call of Registry.follows.
+// use is a call of Tables.Follows.
 type use struct {
 	function
 	call *ast.CallExpr
@@ -88,17 +88,17 @@ type use struct {
 
 func isRule(o types.Object) bool {
 	c, ok := o.(*types.Const)
-	return ok && strings.HasSuffix(c.Type().String(), "/registry.rule")
+	return ok && strings.HasSuffix(c.Type().String(), "/rule.Rule")
 }
 
-// ruleAskedBy returns the rule if the node is like g.follows(rule), and nil otherwise.
-func ruleAskedBy(fn function, n ast.Node) types.Object {
-	if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 1 && strings.HasSuffix(fn.TextOf(call.Fun), ".follows") {
-		if id, _ := call.Args[0].(*ast.Ident); isRule(fn.Info.Uses[id]) {
-			return fn.Info.Uses[id]
+// ruleAskedBy returns the rule's name if the node is like g.Follows(rule.Name), and "" otherwise.
+func ruleAskedBy(fn function, n ast.Node) string {
+	if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 1 && strings.HasSuffix(fn.TextOf(call.Fun), ".Follows") {
+		if name, ok := call.Args[0].(*ast.SelectorExpr); ok && isRule(fn.Info.Uses[name.Sel]) {
+			return name.Sel.Name
 		}
 	}
-	return nil
+	return ""
 }
 
 func previousProtocol(rule *types.Const, releases []recorded.Release) (previous uint32) {
@@ -164,7 +164,7 @@ func logicalOperator(e ast.Expr) token.Token {
 
 func (f *finder) force(fn function, condition ast.Expr, value bool) {
 	c := switches.Change{Kind: switches.Other, Name: fmt.Sprintf("%s: %s => %v", fn.name(), strings.Join(strings.Fields(fn.TextOf(condition)), " "), value)}
-	if slices.ContainsFunc(placementFiles, func(pattern string) bool { return matches(pattern, fn.File) }) {
+	if slices.ContainsFunc(placementCode, func(pattern string) bool { return matches(pattern, fn) }) {
 		c.Kind = switches.Placement
 	}
 	f.wraps[fn.File] = append(f.wraps[fn.File], switchCondition(condition, f.add(fn.File, condition, c), value))

@@ -14,7 +14,7 @@ type function struct {
 	object *types.Func
 }
 
-// name returns a name such as Registry.Apply.
+// name returns a name such as Machine.Apply.
 func (f function) name() string {
 	if f.decl.Recv == nil {
 		return f.object.Name()

@@ -69,7 +69,7 @@ func (r *recorder) tapTests() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return r.runTapped("tests", "go", "test", overlay, "-vet=off", "-short", "-count=1", "-parallel=1", "-skip=Recorded|^Fuzz", "./core/registry")
+	return r.runTapped("tests", "go", "test", overlay, "-vet=off", "-short", "-count=1", "-p=1", "-parallel=1", "-skip=Recorded|^Fuzz", "./core/registry/...")
 }
 
 func (r *recorder) record(release recorded.Release, taps []string) error {

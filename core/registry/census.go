@@ -7,6 +7,8 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry/internal/rule"
+	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
 // Census holds the state of every scope at one revision. Taking it examines no scope, and later entries do not change it, so it
@@ -17,23 +19,23 @@ type Census struct {
 	fitness   []fitness       // in the order of the listing's sessions
 	nextTry   []time.Duration // likewise; see [TroubledWorker.RetryIn]
 	pooling   bool
-	sets      map[string]setCount
+	sets      map[string]tables.SetCount
 	cordons   map[string]*logpb.ScopeCordon
-	// Only the keys of these may be read.
+	// Only the keys of these maps may be read.
 	idle, kept map[string]*scope
 }
 
 // Census takes a census at wallNs, a time in Unix nanoseconds.
 func (g *Registry) Census(wallNs int64) *Census {
 	c := &Census{
-		listing: g.List(), pooling: g.follows(shardsInSteps), sets: maps.Clone(g.sets), cordons: maps.Clone(g.state.ScopeCordons),
-		idle: maps.Clone(g.demand.idle), kept: maps.Clone(g.demand.kept),
+		listing: g.List(), pooling: g.m.Follows(rule.ShardsInSteps), sets: maps.Clone(g.m.Sets), cordons: maps.Clone(g.m.State.ScopeCordons),
+		idle: maps.Clone(g.m.Demand.Idle), kept: maps.Clone(g.m.Demand.Kept),
 	}
 	for _, p := range c.listing.sessions {
-		s := g.sessions[core.SessionID(p.Id)]
+		s := g.m.Sessions[core.SessionID(p.Id)]
 		c.fitness, c.nextTry = append(c.fitness, g.fitnessOf(s, wallNs)), append(c.nextTry, g.nextTry(s, wallNs))
 	}
-	c.diagnosis = g.newDiagnosis(wallNs, func(s *session) fitness { return c.fitness[findSession(c.listing.sessions, s.Id)] })
+	c.diagnosis = g.newDiagnosis(wallNs, func(s *session) fitness { return c.fitness[tables.FindSession(c.listing.sessions, s.Id)] })
 	return c
 }
 
@@ -57,7 +59,7 @@ func (e *CensusEntry) Status() ScopeStatus {
 
 // Each visits every scope, in no order. The entry is valid only during the call.
 func (c *Census) Each(visit func(*CensusEntry)) {
-	var index *candidacyIndex
+	var index *censusIndex
 	var e CensusEntry
 	sessions := make(map[uint64]*logpb.Session, len(c.listing.sessions))
 	for _, s := range c.listing.sessions {
@@ -65,9 +67,9 @@ func (c *Census) Each(visit func(*CensusEntry)) {
 	}
 	for _, p := range c.listing.scopes {
 		sc := scope{Scope: p}
-		e = CensusEntry{Scope: p, Leader: sessions[p.Leader], OpeningFor: sc.openingFor(c.diagnosis.wallNs)}
+		e = CensusEntry{Scope: p, Leader: sessions[p.Leader], OpeningFor: sc.OpeningFor(c.diagnosis.wallNs)}
 		if e.Leader == nil && p.Leader != 0 {
-			e.Scope = vacated(p, c.listing.leaderOf(p))
+			e.Scope = asVacant(p, c.listing.leaderOf(p))
 		}
 		if e.Leader == nil {
 			if index == nil {
@@ -88,19 +90,19 @@ func (c *Census) TroubledWorkers() []TroubledWorker {
 	return troubledWorkers(c.listing.scopes, c.listing.sessions, c.diagnosis.wallNs, func(i int) time.Duration { return c.nextTry[i] })
 }
 
-// candidacyIndex is a census's own copy of the slates.
-type candidacyIndex struct {
-	eligible, barred slates
+// censusIndex is a census's own copy of the candidacy lists.
+type censusIndex struct {
+	eligible, barred tables.CandidacyIndex
 	named            map[string]bool // the ids that selectors ask for
 	labels           []string        // the keys of the labels that selectors ask for
 
-	// Shards are declared in runs, so most have the contenders of the scope before them.
+	// Shards are declared in runs, so most have the same contenders as the previous scope.
 	last       *logpb.ScopeSpec
 	contenders contenders
 }
 
-func (c *Census) indexCandidacies() *candidacyIndex {
-	x := &candidacyIndex{eligible: newSlates(), barred: newSlates(), named: map[string]bool{}}
+func (c *Census) indexCandidacies() *censusIndex {
+	x := &censusIndex{eligible: tables.NewCandidacyIndex(), barred: tables.NewCandidacyIndex(), named: map[string]bool{}}
 	labels := map[string]string{core.LabelNamespace: ""}
 	for i, p := range c.listing.sessions {
 		s, into := &session{Session: p}, &x.eligible
@@ -108,7 +110,7 @@ func (c *Census) indexCandidacies() *candidacyIndex {
 			into = &x.barred
 		}
 		for _, st := range p.Stands {
-			into.enter(s, st)
+			into.Add(s, st)
 			x.named[st.Selector.GetId()] = true
 			maps.Copy(labels, st.Selector.GetLabels())
 		}
@@ -117,9 +119,9 @@ func (c *Census) indexCandidacies() *candidacyIndex {
 	return x
 }
 
-// likeLast reports whether no selector by kind or labels can tell a scope from the last one. With many labels, a lookup is cheaper
+// likeLast reports whether no selector by kind or labels can distinguish a scope from the previous one. With many labels, a lookup is cheaper
 // than the comparison.
-func (x *candidacyIndex) likeLast(spec *logpb.ScopeSpec) bool {
+func (x *censusIndex) likeLast(spec *logpb.ScopeSpec) bool {
 	return x.last != nil && x.last.Kind == spec.Kind && len(x.labels) <= core.MaxLabels && !slices.ContainsFunc(x.labels, func(key string) bool {
 		a, inLast := x.last.Labels[key]
 		b, inThis := spec.Labels[key]
@@ -127,18 +129,64 @@ func (x *candidacyIndex) likeLast(spec *logpb.ScopeSpec) bool {
 	})
 }
 
-func (c *Census) whyVacant(sc *scope, x *candidacyIndex) Vacancy {
+func (c *Census) whyVacant(sc *scope, x *censusIndex) Vacancy {
 	named := x.named[sc.Spec.Id]
 	if named || !x.likeLast(sc.Spec) {
-		sc.traits = traitsOf(sc.Spec)
+		sc.Traits = tables.TraitsOf(sc.Spec)
 		if x.last, x.contenders = sc.Spec, c.diagnosis.contendersFor(sc, &x.eligible, &x.barred); named {
 			x.last = nil
 		}
 	}
-	var set setCount
+	var set tables.SetCount
 	if sc.AwaitsRetry {
-		set = c.sets[setOf(sc)]
+		set = c.sets[tables.SetOf(sc)]
 	}
-	sc.cordoned = c.cordons[sc.Spec.Id] != nil
-	return c.diagnosis.whyVacant(sc, x.contenders, c.pooling && sc.isShard() && !named, set)
+	sc.Cordoned = c.cordons[sc.Spec.Id] != nil
+	return c.diagnosis.whyVacant(sc, x.contenders, c.pooling && sc.IsShard() && !named, set)
+}
+
+// Outage describes a scope that needs service and does not get it.
+type Outage struct {
+	SinceWall int64 // when it was last served, or first needed, in Unix nanoseconds
+	// For is the length of the outage. It excludes the current leadership of a crash loop, which may turn out to be stable.
+	For time.Duration
+	// Failing is true if a load has failed in this time, or if the leaders keep crashing.
+	Failing  bool
+	Attempts uint32 // failed attempts; 0 before protocol 10
+}
+
+// outageOf returns the outage of a scope that needs service, if it has one at wallNs.
+func outageOf(p *logpb.Scope, wallNs int64) (o Outage, unserved bool) {
+	since, until := tables.UnservedSince(p), wallNs
+	if p.Leader != 0 && !p.Opening {
+		until = p.IssuedWallNs
+		if looping := p.FailedAttempts > 1 && time.Duration(until-since) >= tables.SteadyAfter; !looping || tables.TimeBetween(wallNs, until) >= tables.SteadyAfter {
+			return Outage{}, false
+		}
+	}
+	return Outage{
+		SinceWall: since, For: time.Duration(max(0, until-since)),
+		Failing: p.OpenFailed || p.FailedAttempts > 0 && p.UnservedSinceNs != 0, Attempts: p.FailedAttempts,
+	}, true
+}
+
+// Failing returns the outage of a scope whose leaders fail to serve it at wallNs, a time in Unix nanoseconds. It agrees with a [Census].
+func (g *Registry) Failing(scope string, wallNs int64) (o Outage, failing bool) {
+	sc := g.m.Scopes[scope]
+	if sc == nil || sc.Cordoned || g.IdleAt(scope, wallNs) {
+		return Outage{}, false
+	}
+	p := sc.Scope
+	if sc.Orphaned() {
+		p = asVacant(p, sc.LeaderSession.Session)
+	}
+	o, _ = outageOf(p, wallNs)
+	return o, o.Failing
+}
+
+// asVacant returns an orphan as monitoring sees it: vacant since its leader expired.
+func asVacant(orphan *logpb.Scope, leader *logpb.Session) *logpb.Scope {
+	p := tables.CloneScope(orphan)
+	p.Leader, p.VacantSinceNs = 0, leader.Ended.GetWallNs()
+	return p
 }

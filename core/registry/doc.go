@@ -1,5 +1,5 @@
-// Package registry is the state machine that the log feeds: sessions, scopes, their leaders, and
-// all numbers that must be unique.
+// Package registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
+// numbers that must be unique.
 //
 // Replicas that applied the same entries have the same state, since nothing else influences it: no
 // clock, no randomness, no map order. The state is logpb.State; a field added there is part of
@@ -7,12 +7,22 @@
 // rebuilt when a snapshot is restored. After every entry the registry checks that the changes are
 // consistent, and stops its replica if they are not.
 //
-// The files are grouped by subject:
+// # What is frozen
 //
-//   - the log: command, dedup, rules, version, snapshot, history and record;
-//   - sessions: session, process, quota, view, exit, suspend and jump;
-//   - elections: election, slate, vacancy, rest and zone;
-//   - handovers: transfer, prepare, drain, shutdown, hold, assign and rebalance;
-//   - shards: shard_*, steps, capacity and owner;
-//   - jobs, Kubernetes Leases and nodes: job*, lease_* and node*.
+// The packages below internal, and what they call, are the protocol: their results must never change
+// for a released protocol version. Each imports only those before it.
+//
+//   - internal/rule names what each protocol version changed.
+//   - internal/tables holds the state and its indexes.
+//   - internal/election decides who wins. It only reads the tables.
+//   - internal/apply executes the commands.
+//
+// The code in this package may change, as long as programs keep working. It has the queries, the
+// explanations, the validation of commands, and the plans that the registrar proposes. It only reads
+// the tables. They change in [Registry.Apply], [Registry.ApplyMembers], [Registry.Relocate] and
+// [Registry.Limit] alone. Some methods forward to a frozen function. To give one another result,
+// change the method here, and leave that function alone.
+//
+// Every layer names its files after the same subjects: sessions, scopes, cordons, handovers,
+// assignments, shards, jobs, leases (of Kubernetes) and nodes.
 package registry

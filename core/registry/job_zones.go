@@ -2,8 +2,11 @@ package registry
 
 import "strings"
 
-// SameSchedule reports whether two schedules differ at most in the name of their time zone, as "24h US/Eastern" and
-// "24h America/New_York" do. [Registry.Apply] must not use it, because releases may know different aliases.
+// This file resolves the aliases of time zones in job schedules. Applying an entry must not depend on it, because releases
+// may know different aliases.
+
+// SameSchedule reports whether two schedules differ at most in the name of their time zone, as "24h US/Eastern" and "24h
+// America/New_York" do. Different releases may know different aliases.
 func SameSchedule(a, b string) bool {
 	if a == b {
 		return true

@@ -1,3 +1,10 @@
-package registry
+package registry_test
 
-import _ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
+import (
+	"testing"
+
+	"github.com/omnirelay/leadership/core/registry/internal/registrytest"
+	_ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
+)
+
+func TestMain(m *testing.M) { registrytest.Main(m) }

@@ -1,4 +1,4 @@
-package registry
+package registry_test
 
 import (
 	"cmp"
@@ -11,6 +11,8 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
 // twin is a simple model of the registry: lists without indexes, searched and sorted for every
@@ -20,7 +22,7 @@ type twin struct {
 	sessions                  []*twinSession // by id
 	scopes                    []*twinScope   // sorted by id after settle
 	cordoned, draining        []string
-	observed                  map[string]Observation
+	observed                  map[string]registry.Observation
 	kept                      []twinReply
 	limit                     int
 	horizon                   uint64
@@ -50,7 +52,7 @@ type twinScope struct {
 	fence      uint64
 	resignedBy uint64
 	ask        *core.Ask
-	toSession  uint64 // of the member that ask names; 0: its best
+	toSession  uint64 // of the member that the handover request names; 0: its best session
 	fast       bool   // failover mode at the time of the election
 }
 
@@ -67,7 +69,7 @@ type twinResult struct {
 }
 
 func newTwin(limit int) *twin {
-	return &twin{nextFence: 1, nextSession: 1, forming: true, formation: 1, limit: limit, version: 1, announced: map[uint64]uint32{}, observed: map[string]Observation{}}
+	return &twin{nextFence: 1, nextSession: 1, forming: true, formation: 1, limit: limit, version: 1, announced: map[uint64]uint32{}, observed: map[string]registry.Observation{}}
 }
 
 func (w *twin) apply(index, term uint64, e *logpb.Entry) (results []twinResult) {
@@ -226,7 +228,7 @@ func (w *twin) withSession(id uint64, do func(*twinSession)) twinResult {
 	return twinResult{code: core.CodeSessionEnded}
 }
 
-// undeclared returns the scopes that stands declare.
+// undeclared returns the scopes that the candidacies declare.
 func (w *twin) undeclared(stands ...*logpb.Stand) (found []*twinScope) {
 	for _, st := range stands {
 		if id := st.Selector.GetId(); st.Declare && id != "" && w.scope(id) == nil {
@@ -250,7 +252,7 @@ func (w *twin) open(o *logpb.OpenSession) twinResult {
 	s := &twinSession{id: w.nextSession, member: o.MemberId, weight: int(o.Weight), stands: slices.Clone(o.Stands)}
 	w.nextSession++
 	w.sessions = append(w.sessions, s)
-	w.believe(Observation{MemberID: s.member, Health: core.HealthAlive, Unsupported: w.observed[s.member].Unsupported})
+	w.believe(registry.Observation{MemberID: s.member, Health: core.HealthAlive, Unsupported: w.observed[s.member].Unsupported})
 	if replaced {
 		w.reform()
 	}
@@ -297,7 +299,7 @@ func (w *twin) reform() {
 	}
 }
 
-// late reports whether a newer stand or withdrawal has already taken effect.
+// late reports whether a newer candidacy or withdrawal has already taken effect.
 func (s *twinSession) late(number uint64) bool {
 	if number != 0 && number <= s.wish {
 		return true
@@ -383,7 +385,7 @@ func (w *twin) giveUp(sc *twinScope) {
 	}
 }
 
-// named returns the session that a transfer names or, if that cannot lead or is silent, the best of its member.
+// named returns the session that a transfer names or, if that cannot lead or is marked unresponsive, the best of its member.
 func (w *twin) named(sc *twinScope, member string, session uint64) (best *twinSession) {
 	for _, s := range w.ranked(sc) {
 		if s.member == member && (best == nil || s.id == session && !s.noted) {
@@ -393,7 +395,7 @@ func (w *twin) named(sc *twinScope, member string, session uint64) (best *twinSe
 	return best
 }
 
-// drainOn asks a draining session for all scopes after those it has been asked for.
+// drainOn requests handovers of a draining session's scopes that sort after those already requested.
 func (w *twin) drainOn(session uint64, behind string) {
 	s := w.session(session)
 	if s == nil || !slices.Contains(w.draining, s.member) {
@@ -530,13 +532,13 @@ func (w *twin) movable(sc *twinScope) bool {
 
 func (w *twin) observe(c *logpb.ObserveMembers) twinResult {
 	for _, p := range c.Members {
-		w.believe(observationOf(p))
+		w.believe(registry.Observation(tables.ObservationOf(p)))
 	}
 	w.settle()
 	return twinResult{}
 }
 
-func (w *twin) believe(o Observation) {
+func (w *twin) believe(o registry.Observation) {
 	delete(w.observed, o.MemberID)
 	if o.Unsupported || o.Health != core.HealthAlive {
 		w.observed[o.MemberID] = o
@@ -562,7 +564,7 @@ func (w *twin) elect(sc *twinScope, s *twinSession) {
 	w.nextFence++
 }
 
-// priority returns the highest priority with which s stands for sc, and whether it may be elected.
+// priority returns the highest priority with which s campaigns for sc, and whether it may be elected.
 func (w *twin) priority(s *twinSession, sc *twinScope) (priority int, eligible bool) {
 	for _, st := range s.stands {
 		sel := st.Selector
@@ -623,7 +625,7 @@ func (w *twin) led(s *twinSession) (n int) {
 	return n
 }
 
-// String formats the state like storyState.
+// String formats the state like registrytest.Describe.
 func (w *twin) String() string {
 	var b strings.Builder
 	if w.forming {

@@ -87,7 +87,7 @@ mtype = { MISSED_BEAT, MISSED_ENTRY }; /* a copy of the lead record; 0: it is up
 /* The member (core/lease/member_step.go) may act while lease > 0. */
 byte lease;
 
-/* The registry (core/registry/session.go), and the decisions that are proposed or being written, but not applied. */
+/* The registry (core/registry/internal/apply/sessions.go), and the decisions that are proposed or being written, but not applied. */
 bool expired;       /* the entry that expires the session also elects another member */
 bool noted;
 byte noted_silence; /* the note's age, plus the time since it was applied */

@@ -23,9 +23,6 @@ type tapPosition struct {
 	limits         string
 }
 
-// Equal hides the position from tests that compare registries field by field, because it is not part of their state.
-func (tapPosition) Equal(tapPosition) bool { return true }
-
 type tappedEntry struct {
 	ID, Parent, Index, Term uint64
 	Payload                 []byte
@@ -50,10 +47,11 @@ func (g *Registry) ApplyMembers(index uint64, payload []byte, before, after Memb
 }
 
 func (g *Registry) Snapshot() *logpb.State {
+	s := g.untappedSnapshot()
 	if tapPath != "" {
-		tapSnapshots.Store(tapKey(g.state), g.tap)
+		tapSnapshots.Store(tapKey(s), g.tap)
 	}
-	return g.untappedSnapshot()
+	return s
 }
 
 func Restore(s *logpb.State, maxVersion uint32) (*Registry, error) {
@@ -85,21 +83,28 @@ func (g *Registry) tapEntry(e tappedEntry) {
 	}
 }
 
-// tapLimits reads the limits from their fields, because tests set those directly. Older releases lack some of them.
+// tapLimitFields names the field of each limit, first up to release 0.9 and then in later ones. Older releases lack some of them.
+var tapLimitFields = map[string][2]string{
+	"Sessions": {"mostSessions", "m.MaxSessions"}, "Scopes": {"mostScopes", "m.MaxScopes"},
+	"Leads": {"mostLeads", "m.MaxLeads"}, "Elections": {"mostElections", "m.MaxElections"},
+	"Replies": {"replies.limit", "m.Replies.Limit"}, "History": {"history.limit", "m.History.Limit"},
+	"JobBytes": {"jobs.limit", "m.Jobs.MaxBytes"}, "JobKeys": {"jobs.keys", "m.Jobs.MaxKeys"},
+}
+
+// tapLimits reads the limits from their fields, because tests set those directly.
 func (g *Registry) tapLimits() string {
 	limits := map[string]int64{}
-	for name, path := range map[string]string{
-		"Sessions": "mostSessions", "Scopes": "mostScopes", "Leads": "mostLeads", "Elections": "mostElections",
-		"Replies": "replies.limit", "History": "history.limit", "JobBytes": "jobs.limit", "JobKeys": "jobs.keys",
-	} {
-		v := reflect.ValueOf(g)
-		for field := range strings.SplitSeq(path, ".") {
-			if v.IsValid() {
-				v = reflect.Indirect(v).FieldByName(field)
+	for name, paths := range tapLimitFields {
+		for _, path := range paths {
+			v := reflect.ValueOf(g)
+			for field := range strings.SplitSeq(path, ".") {
+				if v.IsValid() {
+					v = reflect.Indirect(v).FieldByName(field)
+				}
 			}
-		}
-		if v.CanInt() {
-			limits[name] = v.Int()
+			if v.CanInt() {
+				limits[name] = v.Int()
+			}
 		}
 	}
 	text, _ := json.Marshal(limits)

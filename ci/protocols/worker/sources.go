@@ -62,7 +62,9 @@ func readTap(path string) (logs []recorded.Log, _ error) {
 		if err := d.Decode(e); err != nil {
 			return nil, err
 		}
-		ids, byID[e.ID], continued[e.Parent] = append(ids, e.ID), e, true
+		if byID[e.ID] == nil { // the tests of two packages may write the same entry
+			ids, byID[e.ID], continued[e.Parent] = append(ids, e.ID), e, true
+		}
 	}
 	for i, id := range slices.DeleteFunc(ids, func(id uint64) bool { return continued[id] }) {
 		l := recorded.Log{Name: fmt.Sprint(strings.TrimSuffix(filepath.Base(path), ".tap"), "/", i)}

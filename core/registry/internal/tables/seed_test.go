@@ -1,0 +1,10 @@
+package tables_test
+
+import (
+	"testing"
+
+	"github.com/omnirelay/leadership/core/registry/internal/registrytest"
+	_ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
+)
+
+func TestMain(m *testing.M) { registrytest.Main(m) }
