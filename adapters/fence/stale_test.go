@@ -18,7 +18,9 @@ func TestLookingForARefusalHidesNoReadError(t *testing.T) {
 		t.Error("a response without a body is a refusal")
 	}
 	r.Body = io.NopCloser(iotest.TimeoutReader(strings.NewReader("{"))) // only its second read fails
-	fence.StaleResponse(r)
+	if _, stale := fence.StaleResponse(r); stale {
+		t.Error("half a document is a refusal")
+	}
 	if body, err := io.ReadAll(r.Body); string(body) != "{" || !errors.Is(err, iotest.ErrTimeout) {
 		t.Errorf("the caller reads %q, %v", body, err)
 	}

@@ -154,7 +154,8 @@ func (s *supportCommand) addCluster(ctx context.Context, b *support.Bundle) {
 // addVerdict adds the output of omnirelay status, and the certificates that it used.
 func (s *supportCommand) addVerdict(b *support.Bundle, views []health.View) {
 	var text bytes.Buffer
-	a := s.asker
+	a := &s.asker
+	defer func(own printer) { a.printer = own }(a.printer)
 	a.out, a.colours = &text, false
 	advisor := a.advisor()
 	advisor.ForPrograms = true // a bundle is read later, when ages would be wrong
