@@ -198,10 +198,18 @@ func (p *printer) auditList(answer *controlpb.ReadAuditResponse) *list {
 	for _, r := range answer.GetRecords() {
 		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r),
 			health.Name(r.GetMemberId(), r.GetProcess()), r.GetFenceToken(),
-			p.reason(r.GetKind(), r.GetReason()), r.GetActor(), coordinatorText(r), r.GetWhy(),
+			p.auditReason(r), r.GetActor(), coordinatorText(r), r.GetWhy(),
 			r.GetTerm(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 	}
 	return l
+}
+
+// auditReason tells failed work from an orderly stop, although both release the scope in the same way.
+func (p *printer) auditReason(r *controlpb.AuditRecord) string {
+	if r.GetKind() == core.EventSteppedDown.String() && core.ParseDetails(core.EventSteppedDown, r.GetSubject()).WorkFailed {
+		return r.GetReason() + " (work failed)"
+	}
+	return p.reason(r.GetKind(), r.GetReason())
 }
 
 // noteTrail says what the node keeps and how to continue. Programs find both in the answer.
