@@ -101,6 +101,20 @@ func (h JobHistory) Problems(wallNs int64) (all []JobProblem) {
 	return all
 }
 
+// Overdue returns the scopes of the jobs that are overdue at a wall time in Unix nanoseconds, including those for which
+// [JobListing.Problems] names a failed or hung run instead.
+func (l *JobListing) Overdue(wallNs int64) (scopes []string) {
+	for _, job := range l.jobs {
+		h := JobHistory{tables.HistoryOf(job)}
+		if slices.ContainsFunc(append([]string{""}, h.keys.Schedules()...), func(schedule string) bool {
+			return h.overdue(schedule, wallNs) != nil && h.RecordedSchedule(schedule) == schedule
+		}) {
+			scopes = append(scopes, job.Scope)
+		}
+	}
+	return scopes
+}
+
 // RecordedSchedule returns the name under which a schedule last ran, or else under which a caller first waited for it. That
 // can be another name for which [SameSchedule] holds.
 func (h JobHistory) RecordedSchedule(schedule string) string {
@@ -145,7 +159,7 @@ func (h JobHistory) failed(schedule string, wallNs int64) *JobProblem {
 	return p
 }
 
-// overdue follows the alert LeadershipJobMissed, for one schedule.
+// overdue judges one schedule.
 func (h JobHistory) overdue(schedule string, wallNs int64) *JobProblem {
 	limits := h.keys.NewestKey(schedule, func(k *logpb.JobKey) bool { return k.PeriodNs > 0 || k.OverdueAfterNs > 0 })
 	p, period, allowed := &JobProblem{Kind: core.JobOverdue}, limits.GetPeriodNs(), limits.GetOverdueAfterNs()

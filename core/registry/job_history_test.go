@@ -44,6 +44,18 @@ func TestProblemsOfJobs(t *testing.T) {
 	want(12*time.Hour, "overdue d1 24h")
 }
 
+func TestAFailedJobCanAlsoBeOverdue(t *testing.T) {
+	s := registrytest.OneHost(t)
+	s.Begin("job", registrytest.Hour(1)+" period=1h")
+	s.Finish("job", "error=full")
+	for after, want := range map[time.Duration]int{89 * time.Minute: 0, 91 * time.Minute: 1} {
+		jobs, at := s.Reg.ListJobs(), int64(s.Wall+after)
+		if len(jobs.Overdue(at)) != want || jobs.Problems(at)[0].Kind != "failed" {
+			t.Errorf("after %v, got the overdue jobs %q and the problems %v", after, jobs.Overdue(at), jobs.Problems(at))
+		}
+	}
+}
+
 func TestAJobThatNeverSucceededBecomesOverdue(t *testing.T) {
 	for _, keys := range [][2]string{{"v1 overdue=90m", "v2 overdue=90m"}, {registrytest.Hour(1) + " period=1h", registrytest.Hour(2) + " period=1h"}} {
 		s := registrytest.ScriptAt(t, 6, "open a", "stand 1 scope=job declare=1")
