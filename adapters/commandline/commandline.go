@@ -128,7 +128,7 @@ func Version() string { return buildinfo.Version() }
 
 // Here is a command line of one of our programs for the shell and the folder in which this
 // one was started: it is called as this one was.
-func Here(program string, args ...string) string { return line(os.Args[0], program, args) }
+func Here(program string, args ...string) string { return shellword.Sibling(os.Args[0], program, args) }
 
 // Anywhere is a command line of one of our programs for any shell and folder.
 func Anywhere(program string, args ...string) string {
@@ -138,26 +138,8 @@ func Anywhere(program string, args ...string) string {
 			self = path
 		}
 	}
-	return line(self, program, args)
-}
-
-func line(self, program string, args []string) string {
-	folder, _ := filepath.Split(self)
-	switch {
-	case folder == "": // found on the PATH, where the others are as well
-	case strings.Contains(folder, "go-build"): // go run, which removes it
-		return "go run ./cmd/" + program + " " + Quote(args...)
-	default:
-		program = folder + program
-	}
-	return Quote(append([]string{program}, args...)...)
+	return shellword.Sibling(self, program, args)
 }
 
 // Quote writes words as a POSIX shell reads them, or cmd on Windows.
-func Quote(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = shellword.Quote(word)
-	}
-	return strings.Join(quoted, " ")
-}
+func Quote(words ...string) string { return shellword.Join(words...) }

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/omnirelay/leadership/internal/base/shellword"
 )
 
 func TestLinesCallProgramsAsThisOneWasCalled(t *testing.T) {
@@ -13,7 +15,7 @@ func TestLinesCallProgramsAsThisOneWasCalled(t *testing.T) {
 		"/with space/leaderd":   "'/with space/omnirelay' mesh --cluster 'a b'",
 		"/t/go-build1/exe/main": "go run ./cmd/omnirelay mesh --cluster 'a b'",
 	} {
-		if got := line(filepath.FromSlash(self), "omnirelay", []string{"mesh", "--cluster", "a b"}); got != filepath.FromSlash(want) {
+		if got := shellword.Sibling(filepath.FromSlash(self), "omnirelay", []string{"mesh", "--cluster", "a b"}); got != filepath.FromSlash(want) {
 			t.Errorf("%s: %s, want %s", self, got, want)
 		}
 	}
