@@ -7,12 +7,14 @@ import (
 	"testing"
 )
 
-// releasedAlerts are the alerts of releases 0.1 to 0.4 that link to their own section of docs/runbooks/alerts.md.
+// releasedAlerts are the alerts of releases 0.1 to 0.9 that link to their own section of docs/runbooks/alerts.md.
 // Operators keep those rule files, so the list only grows.
 const releasedAlerts = `AuditDamaged AuditDiskFull AuditGap AuditRetentionShort CAExpires CAExpiresImminently CertificateExpires
 CertificateReloadFails Churn ClusterDown ConfigReloadFails DiskSlow DrainStuck ElectionsSlow ElectionWindowMissed JobFailed JobMissed
 KeepalivesUnanswered LeadersNotShown LogLinesDropped MemberCertificatesExpire MembersSuspected NodeBehind NodeDown NodeNotReady
-NoRegistrar OpenFiles RegistrarChanges RequestsRefused ScopesUnled StoreSilent StreamsRefused`
+NoRegistrar OpenFiles RegistrarChanges RequestsRefused ScopesUnled StoreSilent StreamsRefused
+CallerCertificatesExpire LoadingSlow MoreJobProblems MoreNotServed RenewalsSlow ScopeNotServed ShardsLackRoom ShardsNotOpen ShardsNotServed
+TrustOutdated VoterLost`
 
 // releasedAddresses are the other addresses under docs/ that messages, help texts and dashboards of 0.4 name.
 const releasedAddresses = `build/direct.md build/fencing.md build/jobs.md build/members.md build/mesh-run.md build/python.md

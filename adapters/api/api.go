@@ -199,11 +199,12 @@ func New(o Options) *Server {
 		Store: o.Store, Epsilon: o.Epsilon, IgnoreExits: o.IgnoreExits, Logger: o.Logger, Metrics: o.Metrics,
 		SessionsPerMember: o.SessionsPerMember, ScopesPerMember: o.ScopesPerMember, MaxStreams: o.MaxStreams,
 		Window: o.Window, WriteTimeout: o.WriteTimeout, Heartbeat: o.Heartbeat, TrustProblems: o.TrustProblems,
-		OnCall: o.OnCall, ExpiringCertificates: o.ExpiringCertificates,
+		OnCall: o.OnCall, ExpiringCertificates: o.ExpiringCertificates, Health: o.Metrics.Health(),
 		Operations: o.operations, RequestWithin: o.requestWithin, MaxWeighed: o.maxWeighed,
 	})}
 	s.front = service.FrontOf(s.operations)
 	s.namedMetrics = o.Metrics.WatchLoad(s.front.Load)
+	o.Metrics.WatchStatus(s.front.Status)
 	with := s.front.Options()
 	o.Window, o.WriteTimeout, o.Heartbeat = with.Window, with.WriteTimeout, with.Heartbeat
 	o.operations, o.requestWithin = with.Operations, with.RequestWithin

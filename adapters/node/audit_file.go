@@ -21,7 +21,7 @@ func (n *Node) startAuditFile(ctx context.Context) {
 		return
 	}
 	trail := log.Trail()
-	n.metrics.WatchAudit(func() telemetry.AuditStats {
+	n.watchAudit(func() telemetry.AuditStats {
 		s := trail.Stats()
 		return telemetry.AuditStats{
 			First: s.First, Last: s.Last, Missing: s.Missing(), Bytes: uint64(s.Bytes), MaxBytes: uint64(s.MaxBytes),

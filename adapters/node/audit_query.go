@@ -28,7 +28,7 @@ func (n *Node) newAuditSource() auditquery.Source {
 			return is
 		},
 	})
-	n.metrics.WatchAudit(func() telemetry.AuditStats {
+	n.watchAudit(func() telemetry.AuditStats {
 		extent, size := trail.Stats()
 		//nolint:gosec // sizes are not negative
 		stats := telemetry.AuditStats{First: extent.First, Last: extent.Last, Bytes: uint64(size), MaxBytes: uint64(n.config.Audit.MaxSize)}

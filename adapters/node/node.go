@@ -37,6 +37,7 @@ type Node struct {
 	log          nodeenv.Log
 	store        *lateStore // nil with the raft log
 	metrics      *telemetry.Metrics
+	auditStats   func() telemetry.AuditStats // nil without a stored trail
 	host         *host.Host
 	front        *front
 	local        *localAPI
@@ -176,6 +177,8 @@ func (n *Node) start() {
 		n.metrics.WatchWindow(ctx, n.config.EvaluationInterval, n.host.Changed)
 		return nil
 	})
+	n.running.Go(func() { n.metrics.Health().Run(ctx, n.host.View) })
+	n.running.Go(func() { n.watchVitals(ctx) })
 	if n.gossip != nil { // what goes wrong in it is logged: a node without elects and serves as before
 		n.running.Go(func() { n.gossip.Run(ctx) })
 	}

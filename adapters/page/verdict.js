@@ -23,8 +23,9 @@ function draw({ cluster, state, known = false, nodes, troubles, notes, load = []
   $('problems').hidden = troubles.length + notes.length === 0
   $('problems').className = troubles.length ? $('verdict').className : ''
   $('problems-title').textContent = troubles.length ? 'Problems' : 'Notes'
-  redraw($('troubles'), [...troubles, ...notes.map(note => ({ note }))], all => all.map(({ what, todo, note }) =>
-    element('li', {}, element('b', {}, ...note ? withCode(note) : [what]), todo ? element('span', {}, ...withCode(todo)) : '')))
+  redraw($('troubles'), [...troubles, ...notes.map(note => ({ note }))], all => all.map(({ what, todo, note, code, severity }) =>
+    element('li', {}, element('b', {}, ...note ? withCode(note) : [what]), todo ? element('span', {}, ...withCode(todo)) : '',
+      code ? element('span', {}, `${severity}: `, element('code', {}, code)) : '')))
   redraw($('load'), load, all => all.map(line => element('p', {}, line)))
   redraw($('nodes'), nodes.map(n => [n.name || n.address, n.address, n.stage, n.state]), all => all.map(([name, title, stage, state]) =>
     element('tr', {}, element('td', { title }, name), element('td', {}, stage), element('td', { className: styles[state] ?? 'bad' }, state))))

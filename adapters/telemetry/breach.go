@@ -35,16 +35,17 @@ func (h *history) breach(v vacancy, level slog.Level, kind string) breach {
 	return b
 }
 
-func (m *Metrics) countBreach(failed bool) {
+func (m *Metrics) countBreach(scope string, failed bool) {
 	if m.breaches.Inc(); failed {
 		m.lateFailovers.Inc()
+		m.health.LateFailover(scope)
 	}
 }
 
 func (m *Metrics) reportBreaches(ctx context.Context, found []breach) {
 	for _, b := range found { // before logging, which may block
 		if !b.counted {
-			m.countBreach(b.failed)
+			m.countBreach(b.scope, b.failed)
 		}
 	}
 	var rest unnamed

@@ -17,7 +17,9 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/load"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // The APIs that serve streams and requests.
@@ -68,7 +70,9 @@ type Options struct {
 // Metrics are the metrics of one node. Every counter is there from the start, at
 // 0, with every value of its labels. All methods may be called at the same time.
 type Metrics struct {
-	load atomic.Pointer[func() load.Report] // nil before WatchLoad
+	load   atomic.Pointer[func() load.Report]                            // nil before WatchLoad
+	status atomic.Pointer[func(limit int) *controlpb.ReadStatusResponse] // nil before WatchStatus
+	health health.Watch
 
 	registry *prometheus.Registry
 	o        Options

@@ -12,6 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // Snapshot holds the metrics that describe the registry at one moment: its jobs, scopes and leaders. They are the same on
@@ -45,6 +46,7 @@ func ParseSnapshot(text io.Reader) (Snapshot, error) {
 	}
 	wanted := &reading{namespace: namespace}
 	snapshotter(func(f func(*registry.Registry, replica.Status)) { f(registry.New(0), replica.Status{}) }, 0)(wanted)
+	wanted.troubles(&controlpb.ReadStatusResponse{})
 	var families []*dto.MetricFamily
 	for _, name := range slices.Sorted(slices.Values(wanted.names)) {
 		if family := all[name]; family != nil {
@@ -52,6 +54,17 @@ func ParseSnapshot(text io.Reader) (Snapshot, error) {
 		}
 	}
 	return snapshotOf(families)
+}
+
+// WithTroubles adds the verdict on a status to a snapshot that [TakeSnapshot] has returned.
+func (s Snapshot) WithTroubles(status *controlpb.ReadStatusResponse) (Snapshot, error) {
+	if status.GetStale() != "" {
+		return Snapshot{}, errNotReady
+	}
+	own := prometheus.NewRegistry()
+	own.MustRegister(collector{namespace, func(r *reading) { r.troubles(status) }})
+	families, err := own.Gather()
+	return Snapshot{slices.Concat(s.families, families)}, err
 }
 
 func snapshotOf(families []*dto.MetricFamily) (Snapshot, error) {

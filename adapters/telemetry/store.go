@@ -62,7 +62,9 @@ func (m *Metrics) StoreCall(c *store.Call, r *store.Reply, took time.Duration) {
 	} else {
 		s.failed(m.o.Logger.With("call", call, "reason", r.Text), writes, time.Now().Add(-took))
 	}
-	s.up.Set(float64(truth(s.downSince.IsZero() && s.rejectsSince.IsZero())))
+	works := s.downSince.IsZero() && s.rejectsSince.IsZero()
+	s.up.Set(float64(truth(works)))
+	m.health.StoreWorks(works)
 }
 
 func (s *storeMetrics) answered(logger *slog.Logger, r *store.Reply, writes bool) {

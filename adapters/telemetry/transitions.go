@@ -104,6 +104,9 @@ func (m *Metrics) Observe(records []*core.Record) {
 		h.seq = r.Seq
 		if h.replay.covers(r) {
 			m.lines.add(slog.LevelInfo, m.kindOf(r).message, r, slog.Bool("replayed", true))
+			if core.EventKind(r.Kind) == core.EventSplitBrain { // a restart does not end that trouble
+				m.health.SplitBrain(r.Reason, r, time.Since(time.Unix(0, r.WallNs)))
+			}
 		} else {
 			m.report(r)
 		}
@@ -124,6 +127,7 @@ func (m *Metrics) kindOf(r *core.Record) *recordKind {
 func (m *Metrics) report(r *core.Record) {
 	k := m.kindOf(r)
 	k.count.Inc()
+	m.health.Observe(r)
 	if k.transitions != nil {
 		cmp.Or(k.transitions[r.ScopeKind], k.transitions[core.KindCustom]).Inc()
 	}
@@ -163,6 +167,7 @@ func (h *history) follow(r *core.Record) {
 func (m *Metrics) alarm(level slog.Level, reason string, r *core.Record) {
 	if slices.Contains(splitReasons, reason) {
 		m.splitBrain.WithLabelValues(reason).Inc()
+		m.health.SplitBrain(reason, r, 0)
 	}
 	more := []slog.Attr{slog.String("alarm", reason), slog.String("runbook", SplitBrainRunbook)}
 	if reason == registry.SplitBrainSetBack {
@@ -197,7 +202,7 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	case p.breached:
 		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
 	case timed && unled > m.o.MaxElectionWindow:
-		m.countBreach(p.failed)
+		m.countBreach(r.Scope, p.failed)
 		wanted := min(unled, time.Duration(r.WallNs-p.uncordonedNs))
 		if level := p.level(wanted - m.o.MaxElectionWindow); m.history.mayName(level, r.ScopeKind) {
 			m.lines.add(level, unledTooLong, r, slog.Duration("unled", unled))

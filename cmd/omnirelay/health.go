@@ -27,12 +27,15 @@ var healthVerb = verb{
 	long: `Queries all nodes in parallel, including nodes that the cluster file omits but another node knows. With
 --grpc-url or --url, it starts from that node. A node that is cut off from the others still answers, and is
 marked as stale. A node that is not in the cluster file and that only the other nodes can reach, as behind a
-forwarded port, is shown as up. The exit code is 1 if any problem is found. If no node answers, use leaderd status.
-In direct mode, it also checks that the store accepts a write.
+forwarded port, is shown as up. If no node answers, use leaderd status. In direct mode, it also checks that the store
+accepts a write.
+
+Each problem has a severity and a code, which ` + health.Runbook + ` explains. The exit code is 1 if any problem
+is found that is not marked as advisory.
 
 Between the restarts of nodes, use --nodes, so that a failed job or a scope without a leader does not count.
 
--o prometheus prints the metrics of jobs, scopes and leaders instead, as for node_exporter's textfile collector.
+-o prometheus prints the metrics of problems, jobs, scopes and leaders instead, as for node_exporter's textfile collector.
 The exit code is then 1 only if they cannot be read.`,
 	example: "  omnirelay status\n  omnirelay status -o json\n  until omnirelay status --nodes; do sleep 1; done",
 	ownFlags: func(a *asker, cmd *cobra.Command) {
@@ -54,7 +57,7 @@ func (a *asker) health(ctx context.Context) error {
 	if !a.forPrograms() {
 		show = a.showHealth
 	}
-	if err := show(views, verdict); err != nil || verdict.State == health.Healthy {
+	if err := show(views, verdict); err != nil || !verdict.Fails() {
 		return err
 	}
 	return &exitCode{code: exitFailed}
@@ -169,11 +172,20 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		if w.Todo != "" {
 			fmt.Fprintf(a.out, "    %s\n", terminal.Clean(w.Todo))
 		}
+		fmt.Fprintf(a.out, "    %s\n", terminal.Clean(codeText(w)))
 	}
 	for _, note := range verdict.Notes {
 		fmt.Fprintf(a.out, "\nnote: %s\n", terminal.Clean(note))
 	}
 	return nil
+}
+
+// codeText is the last line of a trouble.
+func codeText(t health.Trouble) string {
+	if t.Advisory {
+		return fmt.Sprintf("[%s: %s, advisory]", t.Severity, t.Code)
+	}
+	return fmt.Sprintf("[%s: %s]", t.Severity, t.Code)
 }
 
 // cordonedText names the cordoned processes, which do not count as healthy although they are not a problem.

@@ -40,15 +40,16 @@ func (a *asker) measure(o *direct.Options) {
 		Direct: true, Store: true, View: a.viewCopy, LeaderSeries: a.seriesLimit(), Started: time.Now(),
 		Logger: slog.New(slog.NewTextHandler(a.notes, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
-	o.OnRecords, o.OnStoreCall = a.metrics.Observe, a.metrics.StoreCall
+	o.OnRecords, o.OnStoreCall, o.Health = a.metrics.Observe, a.metrics.StoreCall, a.metrics.Health()
 }
 
-// watchVacancies counts the scopes that stay without a leader for too long, until stop is called.
+// watchVacancies counts the scopes that stay without a leader for too long, and times the outages, until stop is called.
 func (a *asker) watchVacancies(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	o, _ := a.direct.API()
 	var watching sync.WaitGroup
 	watching.Go(func() { a.metrics.WatchWindow(ctx, config.Default().EvaluationInterval, o.Source.Changed) })
+	watching.Go(func() { a.metrics.Health().Run(ctx, a.viewCopy) })
 	return func() { cancel(); watching.Wait() }
 }
 
@@ -67,7 +68,11 @@ func (a *asker) printMetrics(ctx context.Context) error {
 // readMetrics reads the copy, or the first node that is ready.
 func (a *asker) readMetrics(ctx context.Context) (telemetry.Snapshot, error) {
 	if a.direct != nil {
-		return telemetry.TakeSnapshot(a.viewCopy, a.seriesLimit())
+		snapshot, err := telemetry.TakeSnapshot(a.viewCopy, a.seriesLimit())
+		if err != nil {
+			return snapshot, err
+		}
+		return snapshot.WithTroubles(a.direct.Status(a.seriesLimit()))
 	}
 	var urls []string
 	for _, n := range a.cluster.Nodes {

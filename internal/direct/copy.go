@@ -26,6 +26,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/overtime"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/service/jobs"
 )
 
@@ -51,6 +52,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Existing refuses a store without a registry, with [stores.ErrNoRegistry].
 	Existing bool
+	// Health is [service.Options.Health], for a tool that keeps watching the registry. It may be nil.
+	Health *health.Watch
 	// OnRecords and OnStoreCall are those of [host.Options], for a tool that serves metrics. They may be nil.
 	OnRecords   func([]*core.Record)
 	OnStoreCall func(c *store.Call, reply *store.Reply, took time.Duration)

@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/internal/audit/storetrail"
 	"github.com/omnirelay/leadership/internal/inprocess"
 	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // limits only stop a runaway loop, because the process is its own only caller.
@@ -44,6 +45,7 @@ func (c *Copy) newFront(o Options) (*front, error) {
 		Gate:   access.Gate{Limiter: limiter}, Cluster: store.DirectCluster, NodeID: o.Store, Store: o.Store, Epsilon: o.Member.ClockDrift,
 		MaxStreams:        maxEventStreams,
 		Clock:             c.clock,
+		Health:            o.Health,
 		SessionsPerMember: core.MaxSessions, // the replica enforces the limit of direct mode
 		Audit:             lazyTrail{trail, sync.OnceFunc(func() { c.running.Go(func() { trail.Run(c.life) }) })},
 	})
@@ -78,6 +80,11 @@ func (c *Copy) Dial(endpoint string) (client.Conn, error) { return c.front.serve
 // API returns the options of the copy's API and its caller, for a program that also serves them over HTTP.
 func (c *Copy) API() (service.Options, access.Caller) {
 	return service.FrontOf(c.front.api).Options(), c.front.caller
+}
+
+// Status returns the copy's status for its metrics; see [service.Front.Status].
+func (c *Copy) Status(limit int) *controlpb.ReadStatusResponse {
+	return service.FrontOf(c.front.api).Status(limit)
 }
 
 // lazyTrail follows the stored audit trail from the first query on, which most copies never make.

@@ -11,6 +11,8 @@ import (
 	"github.com/omnirelay/leadership/internal/trust"
 )
 
+const replaceCA = "replace the CA; see docs/operate/security.md#replacing-the-ca"
+
 // maxCallerCertificates bounds the lines about the certificates of members and clients.
 const maxCallerCertificates = 10
 
@@ -36,7 +38,7 @@ func (a Advisor) judgeCertificates(v *Verdict, views []View) {
 		report(a.describeCertificate(c, v.At))
 	}
 	if more {
-		report(Trouble{"more members or clients use certificates that expire soon", "renew those above, and check again"})
+		report(CallerCertificateExpires.trouble("more members or clients use certificates that expire soon", "renew those above, and check again"))
 	}
 }
 
@@ -74,22 +76,26 @@ func dueCertificates(views []View, now time.Time) (due []dueCertificate, more bo
 }
 
 func (a Advisor) describeCertificate(c dueCertificate, now time.Time) Trouble {
-	const replaceCA = "replace the CA; see docs/operate/security.md#replacing-the-ca"
 	expires := "expires " + a.when(c.Expires, now)
 	if now.After(c.Expires) {
 		expires = "expired " + a.when(c.Expires, now)
 	}
 	caller := fmt.Sprintf("the %s %s at %s", c.Holder, c.Name, strings.Join(c.addresses, ", "))
+	kind := string(c.Holder) // the metrics can be open to anyone, so their subject does not name the caller
 	switch {
 	case c.Holder == trust.CA:
-		return Trouble{fmt.Sprintf("the CA %q %s", c.Name, expires), replaceCA}
+		t := CAExpires.trouble(fmt.Sprintf("the CA %q %s", c.Name, expires), replaceCA)
+		if c.Expires.Sub(now) < caImminent {
+			t.Severity = Critical
+		}
+		return t
 	case c.Holder == trust.Node:
-		return Trouble{fmt.Sprintf("the certificate of %s %s", c.Name, expires), a.renew(c.Name+".pem") + "; copy it and its key to the node"}
+		return CertificateExpires.trouble(fmt.Sprintf("the certificate of %s %s", c.Name, expires), a.renew(c.Name+".pem")+"; copy it and its key to the node", c.Name)
 	case c.Name == "":
-		return Trouble{fmt.Sprintf("the certificate of a %s %s", c.Holder, expires), "ask with a credential to see whose it is"}
+		return CallerCertificateExpires.trouble(fmt.Sprintf("the certificate of a %s %s", c.Holder, expires), "ask with a credential to see whose it is", kind)
 	case c.CA != "":
-		return Trouble{fmt.Sprintf("the CA %q of %s %s", c.CA, caller, expires), replaceCA}
+		return CallerCertificateExpires.trouble(fmt.Sprintf("the CA %q of %s %s", c.CA, caller, expires), replaceCA, kind)
 	}
-	return Trouble{fmt.Sprintf("the certificate of %s %s (serial %s)", caller, expires, c.Serial),
-		"renew it, as with `omnirelay cert key rotate`, and copy it and its key there; a program that uses none of the SDKs must then reconnect"}
+	return CallerCertificateExpires.trouble(fmt.Sprintf("the certificate of %s %s (serial %s)", caller, expires, c.Serial),
+		"renew it, as with `omnirelay cert key rotate`, and copy it and its key there; a program that uses none of the SDKs must then reconnect", kind)
 }

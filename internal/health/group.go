@@ -1,9 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/omnirelay/leadership/internal/summary"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -32,6 +35,14 @@ func each[T any](items []T, text func(T) string) (all []string) {
 }
 
 func ids(scopes []*controlpb.Scope) []string { return each(scopes, (*controlpb.Scope).GetId) }
+
+// subjectOf returns the set of a shard, or else the scope itself.
+func subjectOf(scope string) string { return cmp.Or(summary.SetOf(scope), scope) }
+
+// setsAndScopes returns each [subjectOf] some scopes once.
+func setsAndScopes(scopes []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(each(scopes, subjectOf))))
+}
 
 // someOf is "a", "a, b and c", or "19 scopes (a, b, c, ...)".
 func someOf(things string, names []string) string { return firstOf(len(names), things, names) }

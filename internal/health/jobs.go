@@ -1,19 +1,23 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
+
+var jobCodes = map[string]Code{core.JobOverdue: JobOverdue, core.JobHung: JobHung}
 
 // jobTroubles explains the jobs that have failed, hang or are overdue.
 func (a Advisor) jobTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
 	for _, p := range status.GetJobProblems() {
-		t := Trouble{a.jobProblem(p, now), a.jobRemedy(p)}
+		t := cmp.Or(jobCodes[p.GetKind()], JobFailed).trouble(a.jobProblem(p, now), a.jobRemedy(p), p.GetScope())
 		for _, c := range status.GetScopeCordons() {
 			if c.GetScope() == p.GetScope() && p.GetKind() == core.JobOverdue && !a.ForPrograms {
 				t.What += ", and cannot run because it is cordoned" + cordonReason(c)
@@ -23,9 +27,24 @@ func (a Advisor) jobTroubles(status *controlpb.ReadStatusResponse, now time.Time
 		all = append(all, t)
 	}
 	if more := int(status.GetJobProblemCount()) - len(all); more > 0 {
-		all = append(all, Trouble{fmt.Sprintf("jobs have %d more problems", more), a.command("jobs", "list")})
+		t := JobProblems.trouble(fmt.Sprintf("jobs have %d more problems", more), a.command("jobs", "list"))
+		t.rated = []Series{{t.Code, t.Severity, "", more}}
+		all = append(all, t)
 	}
 	return all
+}
+
+// OverdueJobs finds which of the listed jobs are overdue. A failed or hung run hides that in their problems.
+func OverdueJobs(jobs *registry.JobListing, listed []*controlpb.JobProblem) (found []*controlpb.Finding) {
+	if len(listed) == 0 {
+		return nil
+	}
+	for _, scope := range jobs.Overdue(time.Now().UnixNano()) {
+		if scope <= listed[len(listed)-1].GetScope() { // they are the first by scope
+			found = append(found, JobOverdue.finding(scope, "job "+scope+" is also overdue", ""))
+		}
+	}
+	return found
 }
 
 func (a Advisor) jobProblem(p *controlpb.JobProblem, now time.Time) string {

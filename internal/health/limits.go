@@ -4,7 +4,7 @@ package health
 func (v *Verdict) judgeLimits(views []View) {
 	for _, view := range views {
 		for _, limit := range view.Status.GetReachedLimits() {
-			v.addf("if that load is intended, raise the limit on every node and reload the configuration; no restart is needed",
+			v.addf(LimitReached, limit.GetSetting(), "if that load is intended, raise the limit on every node and reload the configuration; no restart is needed",
 				"%s was refused in the last minute because of %s", limit.GetCaller(), limit.GetSetting())
 		}
 	}

@@ -15,7 +15,7 @@ func (v *Verdict) judgeLoad(views []View) {
 			v.Load = append(v.Load, "load on "+view.Name+": "+text)
 		}
 		if load.GetLeasesAtRisk() {
-			v.addf("check the nodes' CPU and their busiest callers; see docs/runbooks/overload.md",
+			v.addf(LeasesAtRisk, view.Name, "check the nodes' CPU and their busiest callers; see docs/runbooks/overload.md",
 				"leases are at risk: renewals on %s keep waiting for more than a quarter of their TTL", view.Name)
 		}
 	}

@@ -43,9 +43,9 @@ func (a Advisor) memberTroubles(status *controlpb.ReadStatusResponse) (all []Tro
 func (a Advisor) unhealthy(one, many string, names []string, state string) Trouble {
 	switch {
 	case len(names) == 1:
-		return Trouble{one + " " + names[0] + " is " + state, a.command("mesh", "peers", "status", names[0])}
+		return MembersUnresponsive.trouble(one+" "+names[0]+" is "+state, a.command("mesh", "peers", "status", names[0]), names...)
 	case len(names) <= namesShown:
-		return Trouble{many + " " + list(names) + " are " + state, a.command("mesh", "peers", "list")}
+		return MembersUnresponsive.trouble(many+" "+list(names)+" are "+state, a.command("mesh", "peers", "list"), names...)
 	}
-	return Trouble{someOf(many, names) + " are " + state, a.command("mesh", "peers", "list")}
+	return MembersUnresponsive.trouble(someOf(many, names)+" are "+state, a.command("mesh", "peers", "list"), names...)
 }

@@ -2,10 +2,11 @@ package health
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/internal/base/shellword"
 )
 
 // A node gives the reason why it is not ready as text. These functions recognize the reasons that need their own advice.
@@ -50,18 +51,19 @@ func (a Advisor) Majority(views []View) *Trouble {
 	case voters == 0 || missing <= 0:
 		return nil
 	case voters-len(damaged) <= voters/2:
-		return &Trouble{fmt.Sprintf("the log is damaged on %s, so only %d of %d nodes can vote, which is not a majority: %s", list(damaged), voters-len(damaged), voters, noElections),
-			"rebuild the cluster with `leaderd backup` on an undamaged node, if there is one, and `leaderd restore`; see docs/runbooks/node-damaged.md"}
+		return new(NoRegistrar.trouble(fmt.Sprintf("the log is damaged on %s, so only %d of %d nodes can vote, which is not a majority: %s", list(damaged), voters-len(damaged), voters, noElections),
+			"rebuild the cluster with `leaderd backup` on an undamaged node, if there is one, and `leaderd restore`; see docs/runbooks/node-damaged.md"))
 	case len(hidden) >= missing:
-		return &Trouble{fmt.Sprintf("no registrar is known to %s, and the state of %s is unknown from here: either the cluster has lost its majority, or it is working without %[1]s", list(append(sound, damaged...)), list(hidden)),
-			"check " + list(hidden) + " from a machine that can reach every node before you change anything"}
+		// One node that is cut off must not page.
+		return new(NodeNotReady.trouble(fmt.Sprintf("no registrar is known to %s, and the state of %s is unknown from here: either the cluster has lost its majority, or it is working without %[1]s", list(append(sound, damaged...)), list(hidden)),
+			"check "+list(hidden)+" from a machine that can reach every node before you change anything", append(sound, damaged...)...))
 	case len(damaged) > 0:
-		return &Trouble{fmt.Sprintf("the log is damaged on %s, and only %d of %d nodes both answer and can vote, which is not a majority: %s", list(damaged), len(sound), voters, noElections),
-			fmt.Sprintf("start %d more; a damaged log is then repaired automatically", missing)}
+		return new(NoRegistrar.trouble(fmt.Sprintf("the log is damaged on %s, and only %d of %d nodes both answer and can vote, which is not a majority: %s", list(damaged), len(sound), voters, noElections),
+			fmt.Sprintf("start %d more; a damaged log is then repaired automatically", missing)))
 	}
-	return &Trouble{fmt.Sprintf("only %d of %d nodes answer, which is not a majority: %s", len(sound), voters, noElections),
+	return new(NoRegistrar.trouble(fmt.Sprintf("only %d of %d nodes answer, which is not a majority: %s", len(sound), voters, noElections),
 		fmt.Sprintf("start %d more; if one exits with code 3, see docs/runbooks/node-halted.md; only if their disks are lost, "+
-			"recover the cluster with `leaderd backup` and `leaderd restore`, from a node that took part in every earlier restore", missing)}
+			"recover the cluster with `leaderd backup` and `leaderd restore`, from a node that took part in every earlier restore", missing)))
 }
 
 // knowsRegistrar reports whether a node follows a registrar, which proves that a majority is connected.
@@ -85,11 +87,11 @@ func (a Advisor) noAnswer(views []View) *Trouble {
 	if len(a.Configs) == 0 {
 		args = append(args, "--config", "FILE")
 	}
-	todo := "start the nodes; `" + commandline.Here("leaderd", args...) + "` shows the last state on their disks"
+	todo := "start the nodes; `" + shellword.Sibling(os.Args[0], "leaderd", args) + "` shows the last state on their disks"
 	if a.ClusterFile != "" {
 		todo = "if " + a.ClusterFile + " is the wrong cluster file, pass --cluster; otherwise " + todo
 	}
-	return &Trouble{"no node answers", todo}
+	return new(ClusterDown.trouble("no node answers", todo))
 }
 
 // storeTroubles lists what the nodes report about their external store, once for each distinct reason.
@@ -111,7 +113,7 @@ func storeTroubles(views []View) (all []Trouble) {
 		if strings.Contains(reason, "leaderd ") || strings.Contains(reason, "waiting for") {
 			todo = "" // the reason names its own remedy
 		}
-		all = append(all, Trouble{fmt.Sprintf("%s cannot use %s: %s", list(nodes[reason]), kind, reason), todo})
+		all = append(all, StoreUnavailable.trouble(fmt.Sprintf("%s cannot use %s: %s", list(nodes[reason]), kind, reason), todo, nodes[reason]...))
 	}
 	return all
 }

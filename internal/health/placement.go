@@ -32,7 +32,7 @@ func (a Advisor) ledByNodeTroubles(status *controlpb.ReadStatusResponse) []Troub
 	if slices.Contains(scopes, "global-control") {
 		todo += " (Helm: `--set globalControl=members`)"
 	}
-	return []Trouble{{what, todo + ", and restart the nodes one at a time"}}
+	return []Trouble{LedByNode.trouble(what, todo+", and restart the nodes one at a time", setsAndScopes(scopes)...)}
 }
 
 // judgePlacement reports cordoned scopes, drained zones, and each cause of lasting unmet assignments once. What an operator asked for is
@@ -59,7 +59,7 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 	}
 	for _, x := range status.GetOrphanedAssignments() {
 		set := path.Dir(x.GetScope()) + "/*"
-		v.addf("start the coordinator, or let the cluster balance the shards with "+a.command("mesh", "assignments", "clear", set),
+		v.addf(AssignmentUnmet, subjectOf(x.GetScope()), "start the coordinator, or let the cluster balance the shards with "+a.command("mesh", "assignments", "clear", set),
 			"%s is not balanced: no coordinator leads %s, and its assignments keep too many shards on %s",
 			set, x.GetCoordinatorScope(), Name(x.GetMemberId(), x.GetProcess()))
 	}
@@ -76,8 +76,8 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 			registry.ObstacleSettling, registry.ObstacleQueued, registry.ObstacleForming:
 			v.Notes = append(v.Notes, what+"; "+lists)
 		default:
-			v.addf(fmt.Sprintf("check the assigned process, and that a coordinator leads %s and can choose another; %s",
-				group[0].GetCoordinatorScope(), lists), "%s", what)
+			todo := fmt.Sprintf("check the assigned process, and that a coordinator leads %s and can choose another; %s", group[0].GetCoordinatorScope(), lists)
+			v.add(AssignmentUnmet.trouble(what, todo, setsAndScopes(each(group, (*controlpb.Assignment).GetScope))...))
 		}
 	}
 }

@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/internal/summary"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -35,9 +36,9 @@ func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Ti
 			return nil // nobody is waiting, and the next copy will wait for itself
 		}
 		what := fmt.Sprintf("no scope has a leader: the store restarted or failed over, so elections wait %v for earlier leases to expire", wait)
-		return []Trouble{{what, "wait; elections resume automatically"}}
+		return []Trouble{ElectionsWait.trouble(what, "wait; elections resume automatically")}
 	} else if wait > 0 {
-		return []Trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
+		return []Trouble{ElectionsWait.trouble("no scope has a leader: "+recovering(wait), "wait; elections resume automatically")}
 	}
 	return slices.Concat(a.outageTroubles(status, now), a.workerTroubles(status), a.handOverTroubles(status, now))
 }
@@ -64,7 +65,7 @@ func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse, now time.T
 	}
 	if more > 0 && len(groups) == 1 && len(listed) > 1 { // the others probably have the same cause, but the status does not say
 		outages[0].What += fmt.Sprintf("; another %s no leader either", count(more, "scope has", "scopes have"))
-		outages[0].scopes, more = len(listed)+more, 0
+		outages[0], more = outage{outages[0].standsForMore(summary.Vacant), len(listed) + more}, 0
 	}
 	outages = append(a.failingOutages(status, now), outages...)
 	slices.SortStableFunc(outages, func(a, b outage) int { return cmp.Compare(b.scopes, a.scopes) })
@@ -72,7 +73,8 @@ func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse, now time.T
 		all = append(all, o.Trouble)
 	}
 	if more > 0 {
-		all = append(all, Trouble{count(more, "more scope has", "more scopes have") + " no leader", a.command("mesh", "leaders", "status", "--vacant")})
+		t := ScopeNotServed.trouble(count(more, "more scope has", "more scopes have")+" no leader", a.command("mesh", "leaders", "status", "--vacant"))
+		all = append(all, t.standsForMore(summary.Vacant))
 	}
 	return all
 }
@@ -95,14 +97,14 @@ func leaseTrouble(scopes []*controlpb.Scope) Trouble {
 	if strings.Contains(name, "_") { // a long name is shortened in the scope's id
 		name = "NAME"
 	}
-	remove := "`kubectl " + commandline.Quote("delete", "lease", name, "--namespace", namespace) + "`"
+	remove := "`kubectl " + shellword.Join("delete", "lease", name, "--namespace", namespace) + "`"
 	if len(scopes) == 1 {
-		return Trouble{scopes[0].GetId() + " has no leader: " + WhyVacant(scopes[0]),
-			"start a controller that takes the Lease; if it is no longer needed, run " + remove + " against this cluster"}
+		return ScopeNotServed.trouble(scopes[0].GetId()+" has no leader: "+WhyVacant(scopes[0]),
+			"start a controller that takes the Lease; if it is no longer needed, run "+remove+" against this cluster", ids(scopes)...)
 	}
 	held := each(scopes, func(s *controlpb.Scope) string { return s.GetId() + " last held by " + s.GetVacancy().GetLastHolder() })
-	return Trouble{"Leases have expired: " + someOf("Leases", held),
-		"start the controllers that take them; delete each one that is no longer needed, as with " + remove + " against this cluster"}
+	return ScopeNotServed.trouble("Leases have expired: "+someOf("Leases", held),
+		"start the controllers that take them; delete each one that is no longer needed, as with "+remove+" against this cluster", ids(scopes)...)
 }
 
 // vacancyTrouble explains scopes that have no leader for the same reason.
@@ -111,7 +113,7 @@ func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
 	if expiredLease(first) {
 		return leaseTrouble(scopes)
 	}
-	t := Trouble{What: subject(ids(scopes), "has", "have") + " no leader: " + WhyVacant(first)}
+	t := ScopeNotServed.trouble(subject(ids(scopes), "has", "have")+" no leader: "+WhyVacant(first), "", ids(scopes)...)
 	switch {
 	case first.GetVacancy().GetReason() == registry.VacantAtCapacity:
 		t.Todo = adviceAtCapacity
@@ -144,8 +146,8 @@ func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time
 			them = "them"
 			todo += " takes one scope from it, and " + a.command("mesh", "leaders", "evict", "--member", leader(oldest)) + " all that it leads"
 		}
-		all = append(all, Trouble{fmt.Sprintf("%s was asked %s to hand over %s, but has not released %s",
-			leader(oldest), a.when(oldest.GetHandOver().GetSince().AsTime(), now), someOf("scopes", ids(scopes)), them), todo})
+		all = append(all, HandoverSlow.trouble(fmt.Sprintf("%s was asked %s to hand over %s, but has not released %s",
+			leader(oldest), a.when(oldest.GetHandOver().GetSince().AsTime(), now), someOf("scopes", ids(scopes)), them), todo, leader(oldest)))
 	}
 	return all
 }

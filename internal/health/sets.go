@@ -12,9 +12,6 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// longOutage is how long a shard may be unserved before even a load that has just begun is a trouble.
-const longOutage = time.Minute
-
 // Set is the health of one set of shards.
 type Set struct {
 	Name string `json:"name"`
@@ -81,11 +78,12 @@ func (a Advisor) setOutages(s *controlpb.SetStatus, now time.Time) (all []outage
 		all = append(all, outage{a.stallTrouble(s), int(s.GetStalled())})
 	}
 	// A shard that is passed on before each load ends is neither vacant nor stalled, and no attempt has failed.
-	if since := s.GetUnservedSince(); summary.Outage(s) == 0 && since != nil && now.Sub(since.AsTime()) > longOutage {
-		all = append(all, outage{Trouble{
-			setSubject(s, s.GetOpening(), "is", "are") + " still opening; the outage began " + a.when(since.AsTime(), now),
-			"wait for the loads, and do not move the shards meanwhile; " + a.command("mesh", "leaders", "status", "--scope", patternOf(s)) + " marks them",
-		}, int(s.GetOpening())})
+	set, since := []string{s.GetName()}, s.GetUnservedSince()
+	if summary.Outage(s) == 0 && since != nil && now.Sub(a.found.began(ShardsNotServed, set, since.AsTime(), now)) > longOutage {
+		all = append(all, outage{setTrouble(s,
+			setSubject(s, s.GetOpening(), "is", "are")+" still opening; the outage began "+a.whenBegan(ShardsNotServed, set, since.AsTime(), now),
+			"wait for the loads, and do not move the shards meanwhile; "+a.command("mesh", "leaders", "status", "--scope", patternOf(s))+" marks them",
+		), int(s.GetOpening())})
 	}
 	return all
 }
@@ -99,13 +97,13 @@ func (a Advisor) causeTrouble(s *controlpb.SetStatus, c *controlpb.VacancyCause)
 	}
 	switch c.GetReason() {
 	case summary.Queued:
-		return Trouble{setSubject(s, c.GetShards(), "is", "are") + " queued for election",
-			"wait; shards are elected in batches. If the number does not fall, see docs/runbooks/overload.md"}
+		return setTrouble(s, setSubject(s, c.GetShards(), "is", "are")+" queued for election",
+			"wait; shards are elected in batches. If the number does not fall, see docs/runbooks/overload.md")
 	case registry.VacantNobodyStands:
 		if c.GetShards() == s.GetShards() {
 			lists = "if the set is no longer needed, run " + a.command("mesh", "scopes", "retire", patternOf(s))
 		}
-		return Trouble{have + " no candidate", "start the workers; " + lists}
+		return setTrouble(s, have+" no candidate", "start the workers; "+lists)
 	case registry.VacantAtCapacity:
 		todo = adviceAtCapacity + "; " + lists
 	case registry.VacantStarting:
@@ -117,7 +115,7 @@ func (a Advisor) causeTrouble(s *controlpb.SetStatus, c *controlpb.VacancyCause)
 	case registry.VacantCordoned:
 		why = "the candidates are cordoned"
 	}
-	return Trouble{have + " no leader: " + cmp.Or(why, generalReasons[c.GetReason()], "the candidates are not eligible: "+c.GetReason()), todo}
+	return setTrouble(s, have+" no leader: "+cmp.Or(why, generalReasons[c.GetReason()], "the candidates are not eligible: "+c.GetReason()), todo)
 }
 
 func (a Advisor) stallTrouble(s *controlpb.SetStatus) Trouble {
@@ -126,13 +124,17 @@ func (a Advisor) stallTrouble(s *controlpb.SetStatus) Trouble {
 	stalled := setSubject(s, s.GetStalled(), "is", "are") + " stalled: "
 	if len(names) == 1 {
 		t := a.unopenedTrouble(names[0], int(s.GetStalled()), s.GetStalledExamples(), s.GetStalledFor().AsDuration())
-		return Trouble{stalled + t.What, t.Todo}
+		return setTrouble(s, stalled+t.What, t.Todo)
 	}
-	return Trouble{
+	return setTrouble(s,
 		fmt.Sprintf("%s%s have not opened them after up to %v", stalled, firstOf(int(s.GetStalledProcesses()), "processes", names),
 			s.GetStalledFor().AsDuration().Round(time.Second)),
-		"read their logs; unless they need that long, roll them back; " + a.command("mesh", "leaders", "status", "--scope", patternOf(s)) + " marks the shards",
-	}
+		"read their logs; unless they need that long, roll them back; "+a.command("mesh", "leaders", "status", "--scope", patternOf(s))+" marks the shards",
+	)
+}
+
+func setTrouble(s *controlpb.SetStatus, what, todo string) Trouble {
+	return ShardsNotServed.trouble(what, todo, s.GetName())
 }
 
 func patternOf(s *controlpb.SetStatus) string { return core.KindShard + "/" + s.GetName() + "/*" }

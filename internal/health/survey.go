@@ -1,5 +1,8 @@
-// Package health judges a cluster by what its nodes report. It gives "omnirelay status" and the live page the
-// same verdict.
+// Package health judges a cluster by what its nodes report. It is the only judge: "omnirelay status", the live page and the metric
+// behind the alerts all show the troubles of [Advisor.Judge], each with a [Code], a [Severity] and its subjects.
+//
+// Judge is a function of the nodes' answers. What needs a past, such as the age of an outage, comes from each node's [Watch] as the
+// findings in its answer. A node exports the verdict on its own answer, and the command adds what its [Survey] finds.
 package health
 
 import (

@@ -18,28 +18,28 @@ func (a Advisor) judgeTrust(v *Verdict, views []View) {
 				v.Notes = append(v.Notes, view.Name+" cannot fetch the keys for "+p.GetSetting()+", and accepts only tokens with known keys: "+detail)
 				continue
 			}
-			what, todo := describeTrust(trust.Kind(p.GetKind()), p.GetSetting())
-			v.addf(todo, "%s %s: %s", view.Name, what, detail)
+			code, what, todo := describeTrust(trust.Kind(p.GetKind()), p.GetSetting())
+			v.addf(code, view.Name, todo, "%s %s: %s", view.Name, what, detail)
 		}
 	}
 }
 
-func describeTrust(kind trust.Kind, setting string) (what, todo string) {
+func describeTrust(kind trust.Kind, setting string) (code Code, what, todo string) {
 	const issuer = "check the issuer and this node's route to it; see docs/runbooks/issuer.md"
 	switch kind {
 	case trust.FileRefused:
-		return "refuses a file of " + setting + ", and keeps its previous contents", "correct the file; the node cannot restart until then"
+		return ConfigNotActive, "refuses a file of " + setting + ", and keeps its previous contents", "correct the file; the node cannot restart until then"
 	case trust.ReloadRefused:
-		return "refused its last reload, and keeps its previous settings and grants", "correct what `leaderd config check` reports, and reload again"
+		return ConfigNotActive, "refused its last reload, and keeps its previous settings and grants", "correct what `leaderd config check` reports, and reload again"
 	case trust.ReloadNeeded:
-		return "has not reloaded its configuration", "run `leaderd config check` on the file, and send the node SIGHUP"
+		return ConfigNotActive, "has not reloaded its configuration", "run `leaderd config check` on the file, and send the node SIGHUP"
 	case trust.KeysMissing:
-		return "has no keys for " + setting + ", and accepts none of its tokens", issuer
+		return IssuerKeys, "has no keys for " + setting + ", and accepts none of its tokens", issuer
 	case trust.KeysOld:
-		return "has old keys for " + setting + ", which may have been withdrawn",
+		return IssuerKeys, "has old keys for " + setting + ", which may have been withdrawn",
 			"to revoke them, publish a new key, remove the issuer, or discard the stored keys; otherwise " + issuer
 	case trust.KeysNotStored:
-		return "has no usable copy of the keys for " + setting + " on its disk", "check the data directory; see docs/runbooks/issuer.md"
+		return IssuerKeys, "has no usable copy of the keys for " + setting + " on its disk", "check the data directory; see docs/runbooks/issuer.md"
 	}
-	return "reports " + string(kind) + " for " + setting, "read its log"
+	return ConfigNotActive, "reports " + string(kind) + " for " + setting, "read its log"
 }

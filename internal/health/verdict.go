@@ -6,16 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/shellword"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
-
-// Trouble is what is wrong, and what to do about it.
-type Trouble struct {
-	What string `json:"what"`
-	Todo string `json:"todo,omitempty"`
-}
 
 // State summarizes a [Verdict].
 type State string
@@ -67,17 +61,20 @@ type Advisor struct {
 	Configs []string
 	// OneNode is true if the survey began at one chosen node, whose silence says nothing about the others.
 	OneNode bool
-	// OnlyNodes leaves out the troubles of scopes, jobs and members, so that they do not hold up a rolling restart.
+	// OnlyNodes leaves out the troubles of scopes, jobs and members, and the advisory ones, so that they do not hold up
+	// a rolling restart.
 	OnlyNodes bool
 	// ForPrograms gives exact times instead of ages, so that the text of a trouble stays the same while it lasts.
 	ForPrograms bool
 	// ClusterFile is the file that lists the nodes. If it is set, the advice names it when no node answers.
 	ClusterFile string
+
+	found findings // during a judgement
 }
 
 func (a Advisor) command(args ...string) string {
 	if a.Command == nil {
-		return "`omnirelay " + commandline.Quote(args...) + "`"
+		return "`omnirelay " + shellword.Join(args...) + "`"
 	}
 	return a.Command(args...)
 }
@@ -95,6 +92,9 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	v := &Verdict{Cluster: best.GetClusterId(), At: now, Nodes: []Node{}, Troubles: []Trouble{}, Notes: []string{}}
 	v.Known = best != nil && best.GetStale() == ""
 	views = v.withoutRemoved(views, best)
+	if !a.OnlyNodes {
+		a.found = findingsOf(best, views)
+	}
 	if t := a.Majority(views); t != nil {
 		v.add(*t)
 	}
@@ -118,7 +118,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		if view.Status != nil {
 			n.State = v.judgeAnswer(view, explained)
 		} else {
-			n.State = v.judgeSilence(view, views)
+			n.State = v.judgeSilence(view, views, row.GetStage())
 		}
 		if c := view.Certificate; c != nil {
 			n.Expires = c.NotAfter
@@ -131,6 +131,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		a.judgeRegistry(v, best)
 	}
 	a.judgeCertificates(v, views)
+	a.judgeFindings(v)
 	switch {
 	case !v.Known || slices.ContainsFunc(views, func(v View) bool { return v.Unwritable != "" }):
 		v.State = Unavailable
@@ -183,25 +184,33 @@ func (v *Verdict) withoutRemoved(views []View, best *controlpb.ReadStatusRespons
 func (v *Verdict) judgeAnswer(view View, explained bool) (state string) {
 	switch {
 	case view.Unwritable != "":
-		v.addf("check that the store has free memory and disk space, and lets this user write; the copies then resume automatically",
+		v.addf(StoreUnavailable, view.Name, "check that the store has free memory and disk space, and lets this user write; the copies then resume automatically",
 			"the store does not accept writes, which elections and jobs need: %s", view.Unwritable)
 		return "unwritable"
 	case view.ready():
 		return "healthy"
 	case view.damaged():
-		v.addf("check its disk; see docs/runbooks/node-damaged.md", "%s cannot vote: %s", view.Name, view.Status.GetStale())
+		v.addf(NodeNotReady, view.Name, "check its disk; see docs/runbooks/node-damaged.md", "%s cannot vote: %s", view.Name, view.Status.GetStale())
 		return "damaged"
 	case !view.blamesStore() && (!explained || !view.lacksRegistrar()):
-		v.addf("check its log and its connections to the other nodes", "%s may be stale: %s", view.Name, view.Status.GetStale())
+		v.addf(NodeNotReady, view.Name, "check its log and its connections to the other nodes", "%s may be stale: %s", view.Name, view.Status.GetStale())
 	}
 	return "stale"
 }
 
 // judgeSilence returns the state of a node that did not answer, or was not asked.
-func (v *Verdict) judgeSilence(view View, views []View) (state string) {
+func (v *Verdict) judgeSilence(view View, views []View, stage string) (state string) {
 	const check = "check that leaderd is running there, and read its log"
 	name := cmp.Or(view.Name, "a node")
 	heard, known := reachable(views, view.Name)
+	subject := cmp.Or(view.Name, view.Address)
+	lost := func(todo, format string, args ...any) {
+		t := NodeLost.trouble(fmt.Sprintf(format, args...), todo, subject)
+		if stage != "" && stage != "voter" { // the majority does not depend on it
+			t.Severity = Info
+		}
+		v.add(t)
+	}
 	switch {
 	case view.Discovered && heard && !view.Refused:
 		if view.Failure != "" {
@@ -209,21 +218,21 @@ func (v *Verdict) judgeSilence(view View, views []View) (state string) {
 		}
 		return "up"
 	case view.Refused:
-		v.addf("", "%s", cmp.Or(view.Distrust, name+" is running, but refused this request: "+view.Failure))
+		v.addf(NodeUnreachable, subject, "", "%s", cmp.Or(view.Distrust, name+" is running, but refused this request: "+view.Failure))
 		return "up"
 	case view.Distrust != "":
-		v.addf("", "%s", view.Distrust)
+		v.addf(NodeUnreachable, subject, "", "%s", view.Distrust)
 	case heard:
-		v.addf("the other nodes heard from it a moment ago; check its address in the cluster file, and the network from this machine",
+		v.addf(NodeUnreachable, subject, "the other nodes heard from it a moment ago; check its address in the cluster file, and the network from this machine",
 			"%s does not answer at %s: %s", name, view.Address, view.Failure)
 	case view.Failure != "" && (known || !view.Discovered):
-		v.addf(check+"; if the node was removed or replaced, update the cluster file", "%s does not answer at %s: %s", name, view.Address, view.Failure)
+		lost(check+"; if the node was removed or replaced, update the cluster file", "%s does not answer at %s: %s", name, view.Address, view.Failure)
 	case known:
-		v.addf(check, "%s does not answer the registrar", name)
+		lost(check, "%s does not answer the registrar", name)
 	case view.Failure != "":
-		v.addf(check+"; if this machine has no route to that address, ask from one that has", "%s does not answer at %s: %s", name, view.Address, view.Failure)
+		v.addf(NodeUnreachable, subject, check+"; if this machine has no route to that address, ask from one that has", "%s does not answer at %s: %s", name, view.Address, view.Failure)
 	case reportsReachability(views):
-		v.addf(check, "%s has no session with the registrar, so it may be down", name)
+		lost(check, "%s has no session with the registrar, so it may be down", name)
 		return "unknown"
 	default:
 		v.Notes = append(v.Notes, name+" was not asked, and its state is unknown")
@@ -236,19 +245,6 @@ func (v *Verdict) judgeSilence(view View, views []View) (state string) {
 // node without a session stands out.
 func reportsReachability(views []View) bool {
 	return slices.ContainsFunc(views, func(v View) bool { return v.ready() && entry(v.Status, v.Name).GetReachable() })
-}
-
-// add omits repetitions, because every node may have the same trouble.
-func (v *Verdict) add(troubles ...Trouble) {
-	for _, t := range troubles {
-		if !slices.Contains(v.Troubles, t) {
-			v.Troubles = append(v.Troubles, t)
-		}
-	}
-}
-
-func (v *Verdict) addf(todo, format string, args ...any) {
-	v.add(Trouble{fmt.Sprintf(format, args...), todo})
 }
 
 // when is "5 minutes ago" or "in 3 days".

@@ -26,9 +26,9 @@ func (a Advisor) workerTroubles(status *controlpb.ReadStatusResponse) (all []Tro
 		return all
 	}
 	const what = " failing to open shards, or dying with them"
-	t := Trouble{count(n, "more process keeps", "more processes keep") + what, "read their logs, and repair them or roll them back"}
+	t := WorkersFailing.trouble(count(n, "more process keeps", "more processes keep")+what, "read their logs, and repair them or roll them back", failing...)
 	if n == 1 && len(failing) == 1 {
-		t = Trouble{fmt.Sprintf("%s keeps%s; it is tried again in %v", failing[0], what, retryIn), "read its log, and repair it or roll it back"}
+		t.What, t.Todo = fmt.Sprintf("%s keeps%s; it is tried again in %v", failing[0], what, retryIn), "read its log, and repair it or roll it back"
 	} else if len(failing) >= min(n, namesShown) { // stalled workers can fill the status's list
 		t.What = firstOf(n, "processes", failing) + " keep" + what
 	}
@@ -41,8 +41,8 @@ func (a Advisor) unopenedTrouble(worker string, n int, first []string, after tim
 	if n > 1 {
 		them = "them"
 	}
-	return Trouble{
+	return WorkersFailing.trouble(
 		fmt.Sprintf("%s leads %s, but has not opened %s after %v", worker, firstOf(n, "shards", first), them, after.Round(time.Second)),
-		"read its log; unless it needs that long, roll it back, or run " + a.command("mesh", "peers", "drain", worker),
-	}
+		"read its log; unless it needs that long, roll it back, or run "+a.command("mesh", "peers", "drain", worker), worker,
+	)
 }

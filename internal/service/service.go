@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
+	grpchealth "google.golang.org/grpc/health"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/signing"
@@ -30,6 +30,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/load"
 	"github.com/omnirelay/leadership/internal/notify"
 	"github.com/omnirelay/leadership/internal/service/jobs"
@@ -97,6 +98,9 @@ type Options struct {
 	OnCall               func(ctx context.Context, caller access.Caller, shown access.Evidence)
 	ExpiringCertificates func() []trust.Certificate
 
+	// Health remembers what a status cannot read from the registry. If it is nil, every status is that of a reader without a past.
+	Health *health.Watch
+
 	// Metrics counts streams and refusals. If it is nil, nothing is counted.
 	Metrics Metrics
 
@@ -157,7 +161,7 @@ type Server struct {
 	jobs          *jobs.Server
 	streams       *streams.Server
 
-	health    *health.Server
+	health    *grpchealth.Server
 	weighing  chan struct{} // holds one while a copy of the registry is looked at
 	searching chan struct{} // holds one for each search of the stored audit trail
 
@@ -181,7 +185,7 @@ func New(o Options) *Server {
 	core.DefaultTo(&o.MaxWeighed, maxWeighed)
 	core.DefaultTo[Metrics](&o.Metrics, uncounted{})
 	s := &Server{
-		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), searching: make(chan struct{}, maxSearches),
+		o: o, health: grpchealth.NewServer(), weighing: make(chan struct{}, 1), searching: make(chan struct{}, maxSearches),
 	}
 	s.queue, s.changes = bulk.New(runtime.GOMAXPROCS(0)), notify.New(o.Source)
 	s.meter = s.newMeter()

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -21,11 +22,23 @@ import (
 // maxAiling is how many items each list of a status has.
 const maxAiling = 20
 
+// maxFoundScopes is how many scopes have their own finding with each code.
+const maxFoundScopes = 1000
+
 // ReadStatus tells what this node knows, whether or not it can vouch for that.
 func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
 	if err := bulk.Acquire(ctx, bulk.Status); err != nil {
 		return nil, err
 	}
+	return s.status(ctx, maxAiling, maxFoundScopes), nil
+}
+
+// Status returns the status for the metrics, which anyone may be allowed to read. It names at most limit jobs and scopes with each trouble.
+func (f Front) Status(limit int) *controlpb.ReadStatusResponse {
+	return f.s.status(access.WithCaller(context.Background(), access.Caller{Anonymous: true}), limit, limit)
+}
+
+func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.ReadStatusResponse {
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
 	answer.ReachedLimits = s.reachedLimits()
 	s.addCertificates(access.CallerFrom(ctx), answer)
@@ -33,8 +46,9 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 	answer.TrustProblems = s.trustProblems(access.CallerFrom(ctx))
 	var jobs *registry.JobListing
 	var census *registry.Census
+	var look *health.Look
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		jobs, census = g.ListJobs(), g.Census(time.Now().UnixNano())
+		jobs, census, look = g.ListJobs(), g.Census(time.Now().UnixNano()), cmp.Or(s.o.Health, &health.Watch{}).Look(g, st)
 		answer.Stale, answer.Revision = st.NotReadyReason, g.Revision()
 		if g.Wait() > 0 {
 			answer.ElectionWait = durationpb.New(g.Wait())
@@ -46,12 +60,19 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 		s.addScopes(g, answer)
 		addPeers(g, gossip, answer)
 		s.addProcesses(g, answer)
+		if st.Ready {
+			answer.Findings = health.StuckDrains(g, maxAiling)
+		}
 	})
-	s.addSummary(census, answer)
+	s.addSummary(census, look.Visitor(), answer)
+	answer.Findings = append(look.Findings(s.o.NodeID, maxScopes), answer.Findings...)
 	problems := jobs.Problems(time.Now().UnixNano())
-	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxAiling)])
+	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxJobs)])
+	if answer.Stale == "" {
+		answer.Findings = append(answer.Findings, health.OverdueJobs(jobs, answer.JobProblems)...)
+	}
 	answer.Load = s.loadProto(ctx)
-	return answer, nil
+	return answer
 }
 
 // addScopes adds the scopes that need attention to a status.

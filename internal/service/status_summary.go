@@ -12,12 +12,13 @@ import (
 // maxShares is how many shares of processes a status has, over all sets.
 const maxShares = 2000
 
-// addSummary adds the counts of scopes, the sets, vacancies and troubled workers to a status. The caller must not hold the registry.
-func (s *Server) addSummary(census *registry.Census, answer *controlpb.ReadStatusResponse) {
+// addSummary adds the counts of scopes, the sets, vacancies and troubled workers to a status, and shows every scope to visit.
+// The caller must not hold the registry.
+func (s *Server) addSummary(census *registry.Census, visit func(*registry.CensusEntry), answer *controlpb.ReadStatusResponse) {
 	vacancies := summary.First{N: maxAiling, Order: strings.Compare}
 	others := summary.First{N: maxAiling, Order: summary.ByImportance}
 	sum := summary.Of(census, func(e *registry.CensusEntry) {
-		if e.Leader != nil || e.Idle {
+		if visit(e); e.Leader != nil || e.Idle {
 			return
 		}
 		if vacancies.Add(e); summary.SetOf(e.Scope.Spec.Id) == "" {

@@ -32,14 +32,18 @@ type UnservedScope struct {
 }
 
 func unservedScope(e *registry.CensusEntry) UnservedScope {
-	s := UnservedScope{e.Scope.Spec.Id, Vacant, e.Outage}
+	return UnservedScope{e.Scope.Spec.Id, StateOf(e), e.Outage}
+}
+
+// StateOf returns the state of a scope that is not served.
+func StateOf(e *registry.CensusEntry) State {
 	switch {
-	case s.Failing:
-		s.State = Failing
+	case e.Outage.Failing:
+		return Failing
 	case e.Leader != nil, e.Vacancy.Queued, e.Vacancy.Reason == registry.VacantStarting, e.Vacancy.Reason == registry.VacantForming:
-		s.State = Loading
+		return Loading
 	}
-	return s
+	return Vacant
 }
 
 // Group counts unserved scopes.

@@ -4,56 +4,54 @@ package observability_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
-	"os/exec"
+	"net/http/httptest"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/observability/alertmanager"
 )
 
 // A real Alertmanager with the shipped configuration gets the alerts of several clusters, and forms one group for each outage.
 func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 	firing := map[string]string{
-		"one-set":     "ShardsNotServed:set:a LoadingSlow:set:a ScopesUnled ShardsNotOpen ShardsLackRoom ElectionWindowMissed ElectionsSlow",
-		"three":       "ShardsNotServed:set:a ShardsNotServed:set:b ScopeNotServed:scope:c ScopesUnled",
-		"slow":        "LoadingSlow:set:a ShardsNotOpen",
-		"no-majority": "NoRegistrar NodeDown:instance:a NodeDown:instance:b NodeNotReady KeepalivesUnanswered:instance:c",
+		"one-set":     "ShardsNotServed:subject:a Trouble:subject:a:code:leaders-failing ElectionWindowMissed",
+		"three":       "ShardsNotServed:set:a ShardsNotServed:set:b ScopeNotServed:scope:c ScopeNotServed",
+		"slow":        "LoadingSlow:set:a LoadingSlow:set:b",
+		"no-majority": "NoRegistrar NodeDown:instance:a NodeDown:instance:b NodeNotReady",
 		"no-store":    "NoRegistrar StoreSilent:instance:a StoreSilent:instance:b NodeNotReady",
 		"one-voter":   "VoterLost:peer:a NodeDown:instance:a NodeNotReady",
-		"old-nodes":   "ScopesUnled",
-		"restarted":   "ScopesUnled:named:true", // the alert that names the outage is sent again later
-		"unrelated":   "MoreNotServed StoreSilent:instance:a CAExpiresImminently SplitBrain",
+		"old-nodes":   "ScopesUnled:severity:critical",
+		"old-rules":   "ScopesUnled:severity:critical:named:true",
+		"unrelated":   "ScopeNotServed StoreSilent:instance:a Trouble:severity:critical:code:ca-expires SplitBrain",
 	}
 	want := map[string]int{
-		"one-set pager": 1, "three pager": 3, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1, "old-nodes pager": 1,
-		"unrelated pager": 4, "restarted tickets": 1,
+		"one-set pager": 1, "three pager": 1, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1, "old-nodes pager": 1,
+		"unrelated pager": 4, "old-rules tickets": 1,
 	}
 	var alerts []map[string]any
 	shipped := shippedAlerts(t)
 	for job, names := range firing {
 		for name := range strings.FieldsSeq(names) {
 			parts := strings.Split(name, ":")
-			labels := map[string]string{"job": job, "alertname": shipped[parts[0]].Alert, "severity": shipped[parts[0]].Labels["severity"]}
-			if len(parts) == 3 {
-				labels[parts[1]] = parts[2]
+			labels := map[string]string{"job": job, "alertname": "Leadership" + parts[0], "severity": cmp.Or(shipped[parts[0]].Labels["severity"], "warning")}
+			for pair := range slices.Chunk(parts[1:], 2) {
+				labels[pair[0]] = pair[1]
 			}
 			alerts = append(alerts, map[string]any{"labels": labels})
 		}
 	}
-	body, err := json.Marshal(alerts)
-	must(t, err)
-	api := startAlertmanager(t)
-	answer, err := http.Post(api, "application/json", bytes.NewReader(body))
-	must(t, err)
-	answer.Body.Close()
+	api := alertmanager.Start(t, alertmanagerFile, "")
+	postAlerts(t, api, alerts)
 	harness.Await(t, 5*time.Second, "one group for each outage", func() error {
 		if got := notifiedGroups(t, api); !maps.Equal(got, want) {
 			return fmt.Errorf("got the groups %v, want %v", got, want)
@@ -62,26 +60,49 @@ func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 	})
 }
 
-// startAlertmanager returns the URL of its alerts.
-func startAlertmanager(t *testing.T) (api string) {
-	dir := t.TempDir()
-	log, err := os.Create(filepath.Join(dir, "log"))
-	must(t, err)
-	defer log.Close()
-	cmd := exec.Command("prometheus-alertmanager", "--config.file="+filepath.Join(docs, "prometheus", "alertmanager.yml"),
-		"--storage.path="+dir, "--web.listen-address=127.0.0.1:0", "--cluster.listen-address=")
-	cmd.Stdout, cmd.Stderr = log, log
-	harness.Start(t, cmd)
-	harness.Await(t, 5*time.Second, "Alertmanager listening", func() error {
-		text := contents(t, log.Name())
-		at := regexp.MustCompile(`msg="Listening on" address=(\S+)`).FindSubmatch(text)
-		if at == nil {
-			return fmt.Errorf("its log: %s", text)
+func TestAPageHasTheCountAndTheFirstNames(t *testing.T) {
+	titles := make(chan string, 10)
+	chat := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var message struct{ Attachments []struct{ Title string } }
+		if err := json.NewDecoder(r.Body).Decode(&message); err != nil || len(message.Attachments) != 1 {
+			t.Errorf("got the message %v and the error %v", message, err)
+			return
 		}
-		api = "http://" + string(at[1]) + "/api/v2/alerts"
+		titles <- message.Attachments[0].Title
+		fmt.Fprint(w, "ok")
+	}))
+	t.Cleanup(chat.Close)
+	api := alertmanager.Start(t, alertmanagerFile, fmt.Sprintf(`slack_configs: [{api_url: %q, title: '{{ template "leadership.title" . }}'}]`, chat.URL))
+	var alerts []map[string]any
+	for i := range 1000 {
+		scope := fmt.Sprintf("t/%03d", i)
+		alerts = append(alerts, map[string]any{
+			"labels":      map[string]string{"job": "leadership", "alertname": "LeadershipScopeNotServed", "severity": "critical", "scope": scope},
+			"annotations": map[string]string{"summary": scope + " is not served"},
+		})
+	}
+	postAlerts(t, api, alerts)
+	const want = "leadership: 1000 firing; t/000 is not served; t/001 is not served; t/002 is not served; ..."
+	var got []string
+	poll.UntilNil(t, "the page", func() error {
+		for len(titles) > 0 {
+			got = append(got, <-titles)
+		}
+		if !slices.Contains(got, want) {
+			return fmt.Errorf("got the titles %q", got)
+		}
 		return nil
 	})
-	return api
+}
+
+var alertmanagerFile = filepath.Join(docs, "prometheus", "alertmanager.yml")
+
+func postAlerts(t *testing.T, api string, alerts []map[string]any) {
+	body, err := json.Marshal(alerts)
+	must(t, err)
+	answer, err := http.Post(api, "application/json", bytes.NewReader(body))
+	must(t, err)
+	answer.Body.Close()
 }
 
 // notifiedGroups counts the groups with an alert that is not inhibited, by job and receiver. Each is one notification.

@@ -3,8 +3,10 @@
 package observability_test
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,62 +15,28 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/omnirelay/leadership/internal/health"
 )
 
-// A writtenSeries has one value while all is well, and another during a fault. For a counter, they are its rise in a minute.
-type writtenSeries struct {
-	name      string // "_" stands for "mesh_leadership_"
-	good, bad float64
+// writtenFaults has a series for each alert, without its prefix. Each is 1 during the fault, and absent otherwise.
+var writtenFaults = map[string]string{
+	"SplitBrain": trouble("split-brain", "critical"), "StoreSilent": trouble("store-unavailable", "critical"),
+	"ShardsNotServed": trouble("shards-not-served", "critical"), "ScopeNotServed": trouble("scope-not-served", "critical"),
+	"LoadingSlow": trouble("shards-not-served", "warning"), "ElectionWindowMissed": trouble("failover-slow", "warning"),
+	"JobMissed": trouble("job-overdue", "warning"), "JobFailed": trouble("job-failed", "warning"),
+	"VoterLost": trouble("node-lost", "warning"), "NodeNotReady": trouble("node-not-ready", "warning"),
+	"CallerCertificatesExpire": trouble("caller-certificate-expires", "warning"), "Trouble": trouble("of-a-later-release", "critical"),
 }
 
-const inAYear = 365 * 24 * 3600
+// writtenLosses has the series whose loss raises each other alert, with their value during the fault.
+var writtenLosses = map[string][2]string{
+	"ClusterDown": {"up", "0"}, "NodeDown": {"up", "0"}, "NoRegistrar": {"_ready", "0"}, "NoVerdict": {"_trouble", "stale"},
+}
 
-// writtenFaults has a fault for each alert, without its prefix.
-var writtenFaults = map[string][]writtenSeries{
-	"SplitBrain":               {{"_split_brain_total", 0, 1}},
-	"ClusterDown":              {{"up", 1, 0}},
-	"NoRegistrar":              {{"_registrar", 1, 0}},
-	"ShardsNotServed":          {{`_set_unserved_seconds set="a",state="failing"`, 0, 61}},
-	"ScopeNotServed":           {{`_scope_unserved_seconds scope="a",state="vacant"`, 0, 61}},
-	"MoreNotServed":            {{`_omitted_unserved_seconds state="vacant"`, 0, 61}},
-	"LoadingSlow":              {{`_set_unserved_seconds set="a",state="loading"`, 60, 71}},
-	"ScopesUnled":              {{`_scopes state="unled"`, 0, 1}},
-	"ShardsNotOpen":            {{"_shards_unopened", 0, 1}},
-	"ShardsLackRoom":           {{"_shards_without_room", 0, 1}},
-	"ElectionWindowMissed":     {{"_failover_breaches_total", 0, 1}, {"_sla_breaches_total", 1, 2}},
-	"JobMissed":                {{"_job_last_success_timestamp_seconds", inAYear, 1}, {"_job_period_seconds", 60, 60}},
-	"JobFailed":                {{`_job_last_run_result result="failed"`, 0, 1}, {"_job_last_run_timestamp_seconds", 1, 1}},
-	"MoreJobProblems":          {{"_omitted_job_problems", 0, 1}},
-	"VoterLost":                {{`_node_reachable stage="voter"`, 1, 0}},
-	"NodeDown":                 {{"up", 1, 0}},
-	"NodeNotReady":             {{"_ready", 1, 0}},
-	"RegistrarChanges":         {{"_registrar_terms_total", 0, 6}},
-	"Churn":                    {{`_transitions_total transition="expired"`, 0, 90}},
-	"ElectionsSlow":            {{`_failover_duration_ms_bucket le="3000"`, 9, 0}, {`_failover_duration_ms_bucket le="5000"`, 9, 9}, {`_failover_duration_ms_bucket le="+Inf"`, 9, 9}},
-	"DiskSlow":                 {{`_persist_duration_seconds_bucket le="0.1"`, 9, 0}, {`_persist_duration_seconds_bucket le="1"`, 9, 9}, {`_persist_duration_seconds_bucket le="+Inf"`, 9, 9}},
-	"RenewalsSlow":             {{`_renewals_total outcome="late"`, 0, 9}, {`_renewals_total outcome="timely"`, 90, 90}},
-	"KeepalivesUnanswered":     {{`_keepalives_total outcome="acknowledged"`, 90, 9}, {`_keepalives_total outcome="sent"`, 90, 90}},
-	"NodeBehind":               {{"_applied_index", 20000, 1}, {"_committed_index", 20000, 20000}},
-	"MembersSuspected":         {{`mesh_gossip_members status="dead"`, 0, 1}},
-	"DrainStuck":               {{`_handovers state="stuck"`, 0, 1}},
-	"RequestsRefused":          {{"_requests_refused_total", 0, 900}},
-	"StreamsRefused":           {{"_streams_refused_total", 0, 1}},
-	"LeadersNotShown":          {{"_leader_series_omitted", 0, 1}},
-	"LogLinesDropped":          {{"_log_lines_dropped_total", 0, 1}},
-	"OpenFiles":                {{"process_open_fds", 9, 90}, {"process_max_fds", 100, 100}},
-	"StoreSilent":              {{"_store_up", 1, 0}},
-	"CertificateExpires":       {{"_certificate_expiry_timestamp_seconds", inAYear, 6 * 86400}},
-	"CAExpires":                {{"_ca_expiry_timestamp_seconds", inAYear, 29 * 86400}},
-	"CAExpiresImminently":      {{"_ca_expiry_timestamp_seconds", 3 * 86400, 86400}},
-	"MemberCertificatesExpire": {{"_member_certificates_expiring", 0, 1}},
-	"CallerCertificatesExpire": {{"_caller_certificates_expiring", 0, 1}},
-	"CertificateReloadFails":   {{"_certificate_reload_failing", 0, 1}},
-	"ConfigReloadFails":        {{"_config_reload_failing", 0, 1}},
-	"TrustOutdated":            {{"_trust_problems", 0, 1}},
-	"AuditRetentionShort":      {{"_audit_limit_bytes", 900, 100}, {"_audit_size_bytes", 90, 90}, {"_audit_first_sequence", 9, 9}, {"_audit_oldest_timestamp_seconds", 1, 1}},
-	"AuditDiskFull":            {{"_audit_dropped_for_space_total", 0, 1}},
-	"AuditDamaged":             {{"_audit_damage_total", 0, 1}},
-	"AuditGap":                 {{"_audit_missing_records", 0, 1}},
+// trouble returns a series of the subject x. "_" stands for "mesh_leadership_".
+func trouble(code health.Code, severity string) string {
+	return fmt.Sprintf(`_trouble code=%q,severity=%q,subject="x"`, code, severity)
 }
 
 // A writtenCase is one test of promtool.
@@ -87,6 +55,15 @@ func (c *writtenCase) add(series, values string) {
 	c.Input = append(c.Input, map[string]any{"series": name + `{job="leadership",instance="a",` + labels + "}", "values": values})
 }
 
+// healthy adds a node that is scraped, ready and judging, except for the series in others.
+func (c *writtenCase) healthy(others map[string]string) {
+	all := map[string]string{"up": "1x99", "_ready": "1x99", "_registrar": "0x99", "_trouble": "0x99"}
+	maps.Copy(all, others)
+	for series, values := range all {
+		c.add(series, values)
+	}
+}
+
 func (c *writtenCase) expect(alert string, at time.Duration, firing int) {
 	c.expectValue(fmt.Sprintf(`count(ALERTS{alertname=%q, alertstate="firing"}) or vector(0)`, alert), at, firing)
 }
@@ -100,8 +77,7 @@ func runWritten(t *testing.T, cases ...writtenCase) {
 	rules, err := filepath.Abs(rulesFile)
 	must(t, err)
 	text, err := json.Marshal(map[string]any{
-		"rule_files": []string{rules}, "group_eval_order": []string{"leadership-recorded", "leadership-alerts"},
-		"evaluation_interval": cases[0].Interval, "tests": cases,
+		"rule_files": []string{rules}, "evaluation_interval": cases[0].Interval, "tests": cases,
 	})
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "cases.json")
@@ -134,108 +110,125 @@ func shippedAlerts(t *testing.T) map[string]shippedAlert {
 	return all
 }
 
-// Every alert is silent at first, fires during its fault, and ends after the window that it states.
+// Every alert is silent at first, fires during its fault, and ends within the window that it states.
 func TestEveryAlertFiresAndEnds(t *testing.T) {
 	var cases []writtenCase
 	for name, a := range shippedAlerts(t) {
-		if len(writtenFaults[name]) == 0 {
+		c := writtenCase{Name: name, Interval: "1m"}
+		if loss, lost := writtenLosses[name]; lost {
+			c.healthy(map[string]string{loss[0]: "1x4 " + strings.Repeat(loss[1]+" ", 5) + "1x60"})
+		} else if series := writtenFaults[name]; series != "" {
+			c.healthy(map[string]string{series: "_x5 1x4 stale"})
+		} else {
 			t.Fatalf("writtenFaults lacks %s", name)
 		}
-		cases = append(cases, a.firesAndEnds(writtenFaults[name]))
+		c.expect(a.Alert, 4*time.Minute, 0)
+		c.expect(a.Alert, 9*time.Minute, 1)
+		c.expect(a.Alert, 10*time.Minute+a.Annotations.EndsAfter, 0)
+		cases = append(cases, c)
 	}
 	runWritten(t, cases...)
 }
 
-func (a shippedAlert) firesAndEnds(fault []writtenSeries) writtenCase {
-	phase, window := a.For.Truncate(time.Minute)+3*time.Minute, a.Annotations.EndsAfter
-	begins, repaired := phase, 2*phase
-	c := writtenCase{Name: a.Alert, Interval: "1m"}
-	if fault[0].name != "_ready" {
-		c.add("_ready", "1x200")
-	}
-	for _, s := range fault {
-		var values []string
-		var total float64
-		for at := time.Duration(0); at <= repaired+window; at += time.Minute {
-			value := s.good
-			if begins <= at && at < repaired {
-				value = s.bad
-			}
-			if total += value; strings.Contains(s.name, "_total") || strings.Contains(s.name, "_bucket") {
-				value = total
-			}
-			values = append(values, fmt.Sprintf("%f", value))
+// Within three minutes, a warning with any code raises exactly one alert, which has its code and subject. Information raises none.
+func TestEveryCodeIsRelayedOnce(t *testing.T) {
+	var cases []writtenCase
+	for _, code := range health.Codes() {
+		if code == health.NoRegistrar || code == health.ClusterDown { // Prometheus decides these
+			continue
 		}
-		c.add(s.name, strings.Join(values, " "))
+		c := writtenCase{Name: string(code), Interval: "1m"}
+		c.healthy(map[string]string{trouble(code, "warning"): "1x9"})
+		c.expectValue(`count(ALERTS)`, 3*time.Minute, 1)
+		c.expectValue(fmt.Sprintf(`count(ALERTS{alertstate="firing", code=%q, subject="x"})`, code), 3*time.Minute, 1)
+		cases = append(cases, c)
 	}
-	c.expect(a.Alert, begins-time.Minute, 0)
-	c.expect(a.Alert, repaired-time.Minute, 1)
-	if window > 3*time.Minute {
-		c.expect(a.Alert, repaired+window-3*time.Minute, 1)
-	}
-	c.expect(a.Alert, repaired+window, 0)
-	return c
+	c := writtenCase{Name: "info", Interval: "1m"}
+	c.healthy(map[string]string{trouble(health.ShardsNotServed, "info"): "1x9", trouble(health.NodeLost, "info"): "1x9", trouble(health.ElectionsWait, "info"): "1x9"})
+	c.expectValue(`count(ALERTS) or vector(0)`, 9*time.Minute, 0)
+	runWritten(t, append(cases, c)...)
 }
 
-// A deleted cluster, an abandoned job and a lost audit record cannot be repaired. The outage of a set or a scope never ages out.
-func TestOnlyWhatCannotBeRepairedEndsAfterADay(t *testing.T) {
+// An alert that has kept its name from 0.9 has kept the label that names its subject.
+func TestAlertsKeepTheirLabels(t *testing.T) {
+	var cases []writtenCase
+	for name, label := range map[string]string{
+		"SplitBrain": `reason="x"`, "StoreSilent": `instance="a"`, "ShardsNotServed": `set="x"`, "ScopeNotServed": `scope="x"`,
+		"LoadingSlow": `set="x",scope=""`, "JobMissed": `scope="x"`, "JobFailed": `scope="x"`, "VoterLost": `peer="x"`,
+	} {
+		c := writtenCase{Name: name, Interval: "1m"}
+		c.healthy(map[string]string{writtenFaults[name]: "1x9"})
+		c.expectValue(fmt.Sprintf(`count(ALERTS{alertname="Leadership%s",job="leadership",%s})`, name, label), 5*time.Minute, 1)
+		cases = append(cases, c)
+	}
+	runWritten(t, cases...)
+}
+
+// While no node is ready or scraped, an outage keeps its alert, and one that has just ended does not return.
+func TestAnOutageLastsWhileNoNodeIsReady(t *testing.T) {
+	var cases []writtenCase
+	for name, away := range map[string][2]string{"not ready": {"0x19", "0x19"}, "gone": {"stale _x19", "stale _x19"}} {
+		c := writtenCase{Name: name, Interval: "1m"}
+		c.healthy(map[string]string{
+			"_ready": "1x3 " + away[0] + " 1x9", "_trouble": "0x3 " + away[1] + " 0x9",
+			writtenFaults["ShardsNotServed"]: "1x3 stale", writtenFaults["ScopeNotServed"]: "1x2 stale",
+		})
+		for minute, firing := range map[int]int{3: 1, 4: 1, 23: 1, 24: 0} {
+			c.expect("LeadershipShardsNotServed", time.Duration(minute)*time.Minute, firing)
+			c.expect("LeadershipScopeNotServed", time.Duration(minute)*time.Minute, 0)
+		}
+		cases = append(cases, c)
+	}
+	runWritten(t, cases...)
+}
+
+func TestALostRegistrarPagesAfter15SecondsUnlessANodeIsReady(t *testing.T) {
+	var cases []writtenCase
+	for ready, firing := range map[string]int{"1x2 0x9": 1, "1x12": 0} {
+		c := writtenCase{Name: ready, Interval: "15s"}
+		c.healthy(map[string]string{"_ready": ready, "_registrar": "1x1 0x9"})
+		c.expect("LeadershipNoRegistrar", 30*time.Second, 0)
+		c.expect("LeadershipNoRegistrar", 45*time.Second, firing)
+		cases = append(cases, c)
+	}
+	runWritten(t, cases...)
+}
+
+func TestNodesThatFailInTurnWarnAfterFiveMinutes(t *testing.T) {
+	c := writtenCase{Name: "in turn", Interval: "30s"}
+	c.healthy(map[string]string{"_ready": "1 " + strings.Repeat("0 1 ", 9), `_ready pod="b"`: "1 " + strings.Repeat("1 0 ", 9)})
+	c.expect("LeadershipNodeNotReady", 5*time.Minute, 0)
+	c.expect("LeadershipNodeNotReady", 6*time.Minute, 1)
+	runWritten(t, c)
+}
+
+// A deleted cluster cannot be repaired.
+func TestAClusterWithoutTargetsAlertsForADay(t *testing.T) {
 	c := writtenCase{Name: "a day", Interval: "1h"}
 	c.add("up", "1 stale")
-	c.add("_ready", "1x26")
-	c.add(`_job_last_run_result result="failed"`, "1x26")
-	c.add("_job_last_run_timestamp_seconds", "1x26")
-	c.add("_audit_missing_records", "0 9x25")
-	c.add(`_set_unserved_seconds set="a",state="vacant"`, "0+3600x26")
-	c.add(`_scope_unserved_seconds scope="a",state="vacant"`, "0+3600x26")
-	for name, stays := range map[string]int{"ClusterDown": 0, "JobFailed": 0, "AuditGap": 0, "ShardsNotServed": 1, "ScopeNotServed": 1} {
-		c.expect("Leadership"+name, 23*time.Hour, 1)
-		c.expect("Leadership"+name, 25*time.Hour, stays)
-	}
+	c.expect("LeadershipClusterDown", 23*time.Hour, 1)
+	c.expect("LeadershipClusterDown", 25*time.Hour, 0)
 	runWritten(t, c)
 }
 
-// A long load is critical only if it continues an outage.
-func TestAnOutageGoesOnWhileTheNextWorkerLoads(t *testing.T) {
-	c := writtenCase{Name: "loads", Interval: "1m"}
-	c.add("_ready", "1x9")
-	for name, series := range map[string]string{
-		"ShardsNotServed": `_set_unserved_seconds set="a",`, "ScopeNotServed": `_scope_unserved_seconds scope="a",`, "MoreNotServed": "_omitted_unserved_seconds ",
-	} {
-		c.add(series+`state="vacant"`, "30 90 0x7")
-		c.add(series+`state="loading"`, "0 0 150 210 0 0 50 110 170")
-		for minute, firing := range []int{0, 1, 1, 1, 0, 0, 0, 0, 0} {
-			c.expect("Leadership"+name, time.Duration(minute)*time.Minute, firing)
-		}
-	}
-	runWritten(t, c)
-}
-
-// A node that starts under a new address, or after a long outage, has no earlier sample to compare with. A restart neither ends such
-// an alert, nor raises it for an old count.
-func TestWhatANodeCountsAroundItsStartAlerts(t *testing.T) {
-	first, restart, old := writtenCase{Name: "first", Interval: "1m"}, writtenCase{Name: "restart", Interval: "1m"}, writtenCase{Name: "old", Interval: "1m"}
-	first.add("process_start_time_seconds", "_x5 290x70")
-	for _, c := range []*writtenCase{&restart, &old} {
-		c.add("process_start_time_seconds", "-9000x4 290x5")
-	}
-	for name, series := range map[string]string{
-		"SplitBrain": "_split_brain_total", "AuditDamaged": "_audit_damage_total", "AuditDiskFull": "_audit_dropped_for_space_total",
-	} {
-		a := shippedAlerts(t)[name]
-		first.add(series, "_x5 1x70")
-		first.expect(a.Alert, 5*time.Minute, 1)
-		first.expect(a.Alert, 4*time.Minute+a.Annotations.EndsAfter, 1)
-		first.expect(a.Alert, 5*time.Minute+a.Annotations.EndsAfter, 0)
-		restart.add(series, "0x3 1 0x5")
-		restart.expect(a.Alert, 7*time.Minute, 1)
-		old.add(series, "1x4 0x5")
-		old.expect(a.Alert, 7*time.Minute, 0)
-	}
+// A node that starts under a new address has no earlier sample to compare with.
+func TestTheBoardCountsASplitBrainBeforeTheFirstScrape(t *testing.T) {
+	c := writtenCase{Name: "first", Interval: "1m"}
+	c.add("process_start_time_seconds", "_x5 290x70")
+	c.add("_split_brain_total", "_x5 1x70")
+	c.add("_ready", "1x70")
 	panels := readBoard(t).Panels
 	tile := panels[slices.IndexFunc(panels, func(p panel) bool { return p.Title == "Split-brain reports" })].Targets[0].Expr
 	tile = strings.NewReplacer("$job", "leadership", "$__range", "10m").Replace(tile)
-	first.add("_ready", "1x70")
-	first.expectValue(tile, 5*time.Minute, 1)
-	first.expectValue(tile, 16*time.Minute, 0)
-	runWritten(t, first, restart, old)
+	c.expectValue(tile, 5*time.Minute, 1)
+	c.expectValue(tile, 16*time.Minute, 0)
+	runWritten(t, c)
+}
+
+// The drills show that these rules still fire.
+func TestTheRulesOf09AreFrozen(t *testing.T) {
+	const released = "e50c8fd2b5a707e4fef841a668de1e996532ef42b36015e70a8fdeae65b8dbc6"
+	if got := fmt.Sprintf("%x", sha256.Sum256(contents(t, frozenRules))); got != released {
+		t.Errorf("%s has the SHA-256 %s, so it differs from the rules.yml of 0.9", frozenRules, got)
+	}
 }

@@ -300,7 +300,7 @@ func strictly(t *testing.T, file string, into any) {
 // TestNothingOfThisMachineIsInTheFiles: they are copied as they are.
 func TestNothingOfThisMachineIsInTheFiles(t *testing.T) {
 	machine := regexp.MustCompile(`(/home|/root|/tmp|/work|/var|/etc|localhost|127\.0\.0\.1)\b`)
-	for _, file := range []string{boardFile, sourcesFile, boardsFile, scrapeFile, rulesFile, rulesTests} {
+	for _, file := range []string{boardFile, sourcesFile, boardsFile, scrapeFile, rulesFile} {
 		if found := machine.Find(contents(t, file)); found != nil {
 			t.Errorf("%s names %s", file, found)
 		}

@@ -33,8 +33,8 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 	run(0, "--scope nightly --once-per 1d -- true")
 	page := harness.StartOfUser(t, t.TempDir(), harness.Omnirelay().Path, "mesh", "page", "--store", "redis://"+server.Address())
 	s := &story{t: t, prometheus: scrapePage(t, strings.TrimPrefix(page.Awaits("http://")[0], "http://")), began: time.Now()}
-	s.await("the job recorded", `count(leadership:job_periods_since_success:min{scope="nightly"})`, 1)
-	s.await("the store recorded", `leadership:store_up:min`, 1)
+	s.await("the job recorded", `count(mesh_leadership_job_period_seconds{scope="nightly"})`, 1)
+	s.await("the store recorded", `mesh_leadership_store_up`, 1)
 
 	run(0, "--scope frequent --once-per 1s -- true")
 	run(1, "--scope broken --once v1 -- false")
@@ -51,8 +51,8 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 	steady.Signal(syscall.SIGSTOP) // the page has a store latency only if it ends the dead session itself
 	doomed.Kill()
 	s.await("a write of the page", `sum(mesh_leadership_store_call_seconds_count{call!="fetch"}) > bool 0`, 1)
-	s.await("a scope without a leader", `leadership:scopes_unled:max > bool 0`, 1) // its alerts would take a minute
-	s.await("the outage named", `leadership:scope_outage_seconds:max{scope="doomed"} > bool 0`, 1)
+	s.await("a scope without a leader", `mesh_leadership_scopes{state="unled"} > bool 0`, 1)
+	s.await("the outage named", `leadership:trouble:max{code="scope-not-served",subject="doomed"}`, 1) // its alert would take a minute
 	steady.Signal(syscall.SIGCONT)
 	s.await("a missed election window", `ALERTS{alertname="LeadershipElectionWindowMissed"}`, 1)
 	page.Awaits("maxElectionWindow", "scope=doomed")
@@ -62,7 +62,7 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 
 	server.Kill()
 	s.await("a silent store", `ALERTS{alertname="LeadershipStoreSilent"}`, 1)
-	s.await("a stale copy", `leadership:node_ready:max`, 0)
+	s.await("a stale copy", `mesh_leadership_ready`, 0)
 	if out, code := harness.Output(t, 10*time.Second, "omnirelay", "status", "-o", "prometheus"); code != 1 || strings.Contains(out, "# HELP") {
 		t.Errorf("without a store, status exits with %d and prints: %s", code, out)
 	}
@@ -99,7 +99,8 @@ func printedMetrics(t *testing.T) string {
 	out, code := harness.Output(t, 10*time.Second, "omnirelay", "status", "-o", "prometheus")
 	check := exec.Command("promtool", "check", "metrics")
 	check.Stdin = strings.NewReader(out)
-	if problems, err := check.CombinedOutput(); code != 0 || err != nil || !strings.Contains(out, `{result="failed",scope="broken"} 1`) {
+	if problems, err := check.CombinedOutput(); code != 0 || err != nil || !strings.Contains(out, `{result="failed",scope="broken"} 1`) ||
+		!strings.Contains(out, `mesh_leadership_trouble{code="job-failed",severity="warning",subject="broken"} 1`) {
 		t.Fatalf("exit code %d; promtool: %v %s\n%s", code, err, problems, out)
 	}
 	return out

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ type story struct {
 
 // TestEveryQueryShowsAFailover: a Prometheus scrapes a cluster with load, whose registrar
 // is killed. Every query of the board, of its variables and annotations, and of the
-// rules returns data, and what is about failovers shows that one.
+// recording rules returns data, and what is about failovers shows that one.
 func TestEveryQueryShowsAFailover(t *testing.T) {
 	s := &story{t: t}
 	// A witness would end the victim's session before gossip has anything to say about it.
@@ -66,6 +65,7 @@ func TestEveryQueryShowsAFailover(t *testing.T) {
 	s.await("another registrar", `sum(mesh_leadership_registrar{instance!="`+s.victim.HTTP+`"})`, 1)
 	s.await("leaderships that ended by silence", `max(sum by (instance) (mesh_leadership_transitions_total{transition="expired"}) >= bool 1)`, 1)
 	s.await("an alert", `max(ALERTS{alertname="LeadershipNodeDown"})`, 1)
+	s.await("the lost voter", `ALERTS{alertname="LeadershipVoterLost",peer="`+s.victim.ID+`"}`, 1)
 	s.await("a member dead to gossip", `max(mesh_gossip_members{status="dead"})`, 1)
 	s.await("a member kept from being elected", `max(mesh_leadership_members{state="ineligible"})`, 1)
 	s.victim.Start()
@@ -81,12 +81,11 @@ func TestEveryStoreQueryReturnsData(t *testing.T) {
 	c := harness.New(t, harness.Options{Nodes: 1, Store: string(storeserver.Redis)})
 	s := &story{t: t, prometheus: scrape(t, c), began: time.Now()}
 	s.await("calls on the store counted twice", `max(rate(mesh_leadership_store_calls_total{call="confirm"}[2s]) > bool 0)`, 1)
-	s.await("the store recorded", `min(leadership:store_up:min)`, 1)
 	s.judge(ofStores)
 }
 
 func ofStores(expr string) bool {
-	return strings.Contains(expr, "mesh_leadership_store_") || strings.Contains(expr, "leadership:store_")
+	return strings.Contains(expr, "mesh_leadership_store_")
 }
 
 // await waits until an instant query has one answer.
@@ -214,9 +213,6 @@ func (s *story) checkSeries(name, expr string, labels []string, found []series, 
 	}
 }
 
-// alertShape is what every alert is: a recorded series compared with a number.
-var alertShape = regexp.MustCompile(`^(leadership:[a-z0-9_:]+) [<>] ([0-9.]+)$`)
-
 // checkRules returns how many rules there are of the kind.
 func (s *story) checkRules(mine func(expr string) bool) (ran int) {
 	s.t.Helper()
@@ -230,16 +226,9 @@ func (s *story) checkRules(mine func(expr string) bool) (ran int) {
 		if r.Health != "ok" || r.LastError != "" {
 			s.t.Errorf("rule %s is %s: %s", r.Name, r.Health, r.LastError)
 		}
-		recorded := r.Name
-		if r.Type == "alerting" {
-			parts := alertShape.FindStringSubmatch(r.Query)
-			if parts == nil {
-				s.t.Errorf("alert %s compares more than a recorded series with a number: %s", r.Name, r.Query)
-				continue
-			}
-			recorded = parts[1]
+		if r.Type == "recording" && r.Name != "leadership:outage:last" { // no outage here lasts a minute
+			s.checkData("rule "+r.Name, r.Name, nil)
 		}
-		s.checkData("rule "+r.Name, recorded, nil)
 	}
 	return ran
 }
@@ -360,20 +349,4 @@ func (s *story) lostScope() error {
 		err = fmt.Errorf("the board shows %v as having lost their leader", found)
 	}
 	return err
-}
-
-// TestRulesFireOnWhatTheyAreFor: promtool runs the cases beside the rules, of which
-// there is one for each alert.
-func TestRulesFireOnWhatTheyAreFor(t *testing.T) {
-	promtool(t, "check", "rules", rulesFile)
-	promtool(t, "test", "rules", rulesTests)
-	cases := string(contents(t, rulesTests))
-	for _, m := range regexp.MustCompile(`(?m)^ *- alert: (\w+)$`).FindAllStringSubmatch(string(contents(t, rulesFile)), -1) {
-		if !strings.Contains(cases, "ALERTS{alertname=\""+m[1]+"\"}") {
-			t.Errorf("no case shows that %s fires", m[1])
-		}
-	}
-	for _, m := range regexp.MustCompile(`(?m)^ *runbook: ([^\s#]+)`).FindAllStringSubmatch(string(contents(t, rulesFile)), -1) {
-		contents(t, filepath.Join("..", "..", m[1]))
-	}
 }

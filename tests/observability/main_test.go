@@ -28,5 +28,5 @@ var (
 	boardsFile  = filepath.Join(docs, "provisioning", "dashboards", "leadership.yaml")
 	scrapeFile  = filepath.Join(docs, "prometheus", "prometheus.yml")
 	rulesFile   = filepath.Join(docs, "prometheus", "rules.yml")
-	rulesTests  = filepath.Join(docs, "prometheus", "rules_test.yml")
+	frozenRules = filepath.Join(docs, "prometheus", "rules-0.9.yml")
 )

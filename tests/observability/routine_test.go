@@ -122,7 +122,7 @@ func (r *routine) meetFloor() {
 }
 
 func (r *routine) moveRegistrar() {
-	for range 8 { // more than LeadershipRegistrarChanges allows without an operator
+	for range 8 { // more than registrar-unstable allows without an operator
 		from := r.c.AwaitRegistrar(harness.StartWithin)
 		r.omnirelay("mesh nodes move-registrar")
 		harness.Await(r.t, harness.StartWithin, "another registrar", func() error {
@@ -172,11 +172,11 @@ func (r *routine) changeNodes() {
 	}
 }
 
-// checkAlerts waits until no alert is pending, and checks that none has fired. A slow disk is this machine's fault.
+// checkAlerts waits until no alert is pending, and checks that none has fired.
 func (r *routine) checkAlerts() {
 	r.await("every node scraped", `sum(mesh_leadership_ready and timestamp(up) > `+fmt.Sprint(time.Now().Unix()+1)+`)`, 3)
-	r.await("no alert pending", `count(ALERTS{alertstate="pending", alertname!="LeadershipDiskSlow"}) or vector(0)`, 0)
-	fired, err := r.prometheus.over(`ALERTS{alertstate="firing", alertname!="LeadershipDiskSlow"}`, r.began)
+	r.await("no alert pending", `count(ALERTS{alertstate="pending"}) or vector(0)`, 0)
+	fired, err := r.prometheus.over(`ALERTS{alertstate="firing"}`, r.began)
 	must(r.t, err)
 	for _, alert := range fired {
 		r.t.Errorf("an alert fired: %v", alert.Metric)

@@ -21,6 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -190,27 +191,30 @@ func text(selector string) string {
 const shardColours = `new Set([...document.querySelectorAll('[data-shard]')].map(cell => cell.style.background)).size`
 
 // sameProblems is an expression that is true if the page lists the problems that omnirelay status reports once a node
-// is dead. The two use different ports, so only the text before an address is compared.
+// is dead. The two use different ports, so only the text before an address is compared. Advisory troubles may follow, because
+// gossip can notice the death before the lease ends.
 func sameProblems(t *testing.T, dev *harness.Dev, dead string) string {
 	t.Helper()
 	want := []string{dead + " does not answer", "member " + dead + " is dead"}
 	harness.Await(t, within, "the problems of omnirelay status", func() error {
 		out, _ := harness.Omnirelay("status", "-o", "json", "--cluster", dev.Manifest).Output() // it exits with 1
-		var status struct{ Troubles []struct{ What string } }
+		var status struct{ Troubles []health.Trouble }
 		if err := json.Unmarshal(out, &status); err != nil {
 			return err
 		}
 		var got []string
 		for _, trouble := range status.Troubles {
-			what, _, _ := strings.Cut(trouble.What, " at ")
-			got = append(got, what)
+			if what, _, _ := strings.Cut(trouble.What, " at "); !trouble.Advisory {
+				got = append(got, what)
+			}
 		}
 		if !slices.Equal(got, want) {
 			return fmt.Errorf("%q, want %q", got, want)
 		}
 		return nil
 	})
-	return fmt.Sprintf(`[...document.querySelectorAll('#troubles b')].map(b => b.innerText.split(' at ')[0]).join() === %q`, strings.Join(want, ","))
+	return fmt.Sprintf(`[...document.querySelectorAll('#troubles b')].slice(0, 2).map(b => b.innerText.split(' at ')[0]).join() === %q && `+
+		text("#troubles")+`.includes('warning: node-lost')`, strings.Join(want, ","))
 }
 
 // A finished job is shown with its result and is no problem. A failed job and a vacancy are, and their reasons are shown in full.

@@ -147,8 +147,10 @@ type ReadStatusResponse struct {
 	ExpiringCertificates []*ExpiringCertificate `protobuf:"bytes,70,rep,name=expiring_certificates,json=expiringCertificates,proto3" json:"expiring_certificates,omitempty"`
 	// The number of such certificates.
 	ExpiringCertificateCount uint32 `protobuf:"varint,71,opt,name=expiring_certificate_count,json=expiringCertificateCount,proto3" json:"expiring_certificate_count,omitempty"`
-	unknownFields            protoimpl.UnknownFields
-	sizeCache                protoimpl.SizeCache
+	// What this node knows from watching the registry and its machine over time. Empty before 1.0.
+	Findings      []*Finding `protobuf:"bytes,72,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadStatusResponse) Reset() {
@@ -461,6 +463,132 @@ func (x *ReadStatusResponse) GetExpiringCertificateCount() uint32 {
 	return 0
 }
 
+func (x *ReadStatusResponse) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// Finding is one subject of a trouble that the other fields of a status cannot show. `omnirelay status` combines both.
+type Finding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The code of the trouble, as in docs/runbooks/troubles.md. Later releases may add codes.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// One of info, warning or critical.
+	Severity string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
+	// The set, scope, node or other thing that has the trouble. Empty for the whole cluster, and for the subjects beyond
+	// 100 sets and 1,000 other scopes.
+	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The number of affected shards, or of subjects beyond those limits. Otherwise 1.
+	Count uint32 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// What is wrong, for people. Empty for outages and for leaders-failing.
+	What string `protobuf:"bytes,5,opt,name=what,proto3" json:"what,omitempty"`
+	// What to do, for people.
+	Todo string `protobuf:"bytes,6,opt,name=todo,proto3" json:"todo,omitempty"`
+	// How long an outage has lasted, on the node's monotonic clock.
+	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
+	// The worst state in an outage: loading, vacant or failing.
+	State string `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
+	// For leaders-failing, the id of the first affected scope.
+	Example       string `protobuf:"bytes,9,opt,name=example,proto3" json:"example,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Finding) Reset() {
+	*x = Finding{}
+	mi := &file_leadership_mesh_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Finding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Finding) ProtoMessage() {}
+
+func (x *Finding) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_mesh_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Finding.ProtoReflect.Descriptor instead.
+func (*Finding) Descriptor() ([]byte, []int) {
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Finding) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Finding) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Finding) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Finding) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Finding) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *Finding) GetTodo() string {
+	if x != nil {
+		return x.Todo
+	}
+	return ""
+}
+
+func (x *Finding) GetAge() *durationpb.Duration {
+	if x != nil {
+		return x.Age
+	}
+	return nil
+}
+
+func (x *Finding) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Finding) GetExample() string {
+	if x != nil {
+		return x.Example
+	}
+	return ""
+}
+
 // SetStatus summarizes the scopes shard/NAME/*. Each is open, opening, stalled, queued, vacant, cordoned or idle.
 type SetStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -508,7 +636,7 @@ type SetStatus struct {
 
 func (x *SetStatus) Reset() {
 	*x = SetStatus{}
-	mi := &file_leadership_mesh_proto_msgTypes[2]
+	mi := &file_leadership_mesh_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +648,7 @@ func (x *SetStatus) String() string {
 func (*SetStatus) ProtoMessage() {}
 
 func (x *SetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[2]
+	mi := &file_leadership_mesh_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +661,7 @@ func (x *SetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStatus.ProtoReflect.Descriptor instead.
 func (*SetStatus) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{2}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SetStatus) GetName() string {
@@ -684,7 +812,7 @@ type VacancyCause struct {
 
 func (x *VacancyCause) Reset() {
 	*x = VacancyCause{}
-	mi := &file_leadership_mesh_proto_msgTypes[3]
+	mi := &file_leadership_mesh_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +824,7 @@ func (x *VacancyCause) String() string {
 func (*VacancyCause) ProtoMessage() {}
 
 func (x *VacancyCause) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[3]
+	mi := &file_leadership_mesh_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +837,7 @@ func (x *VacancyCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VacancyCause.ProtoReflect.Descriptor instead.
 func (*VacancyCause) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{3}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VacancyCause) GetReason() string {
@@ -752,7 +880,7 @@ type ProcessShare struct {
 
 func (x *ProcessShare) Reset() {
 	*x = ProcessShare{}
-	mi := &file_leadership_mesh_proto_msgTypes[4]
+	mi := &file_leadership_mesh_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +892,7 @@ func (x *ProcessShare) String() string {
 func (*ProcessShare) ProtoMessage() {}
 
 func (x *ProcessShare) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[4]
+	mi := &file_leadership_mesh_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +905,7 @@ func (x *ProcessShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessShare.ProtoReflect.Descriptor instead.
 func (*ProcessShare) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{4}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProcessShare) GetMemberId() string {
@@ -830,7 +958,7 @@ type TrustProblem struct {
 
 func (x *TrustProblem) Reset() {
 	*x = TrustProblem{}
-	mi := &file_leadership_mesh_proto_msgTypes[5]
+	mi := &file_leadership_mesh_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +970,7 @@ func (x *TrustProblem) String() string {
 func (*TrustProblem) ProtoMessage() {}
 
 func (x *TrustProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[5]
+	mi := &file_leadership_mesh_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +983,7 @@ func (x *TrustProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustProblem.ProtoReflect.Descriptor instead.
 func (*TrustProblem) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{5}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TrustProblem) GetKind() string {
@@ -892,7 +1020,7 @@ type ReachedLimit struct {
 
 func (x *ReachedLimit) Reset() {
 	*x = ReachedLimit{}
-	mi := &file_leadership_mesh_proto_msgTypes[6]
+	mi := &file_leadership_mesh_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1032,7 @@ func (x *ReachedLimit) String() string {
 func (*ReachedLimit) ProtoMessage() {}
 
 func (x *ReachedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[6]
+	mi := &file_leadership_mesh_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1045,7 @@ func (x *ReachedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachedLimit.ProtoReflect.Descriptor instead.
 func (*ReachedLimit) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{6}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReachedLimit) GetSetting() string {
@@ -959,7 +1087,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_leadership_mesh_proto_msgTypes[7]
+	mi := &file_leadership_mesh_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1099,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[7]
+	mi := &file_leadership_mesh_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1112,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{7}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeLoad) GetRenewals() uint32 {
@@ -1058,7 +1186,7 @@ type BulkQueue struct {
 
 func (x *BulkQueue) Reset() {
 	*x = BulkQueue{}
-	mi := &file_leadership_mesh_proto_msgTypes[8]
+	mi := &file_leadership_mesh_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1198,7 @@ func (x *BulkQueue) String() string {
 func (*BulkQueue) ProtoMessage() {}
 
 func (x *BulkQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[8]
+	mi := &file_leadership_mesh_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1211,7 @@ func (x *BulkQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkQueue.ProtoReflect.Descriptor instead.
 func (*BulkQueue) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{8}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BulkQueue) GetName() string {
@@ -1128,7 +1256,7 @@ type TroubledWorker struct {
 
 func (x *TroubledWorker) Reset() {
 	*x = TroubledWorker{}
-	mi := &file_leadership_mesh_proto_msgTypes[9]
+	mi := &file_leadership_mesh_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1268,7 @@ func (x *TroubledWorker) String() string {
 func (*TroubledWorker) ProtoMessage() {}
 
 func (x *TroubledWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[9]
+	mi := &file_leadership_mesh_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1281,7 @@ func (x *TroubledWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroubledWorker.ProtoReflect.Descriptor instead.
 func (*TroubledWorker) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{9}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TroubledWorker) GetMemberId() string {
@@ -1211,7 +1339,7 @@ type BusyCaller struct {
 
 func (x *BusyCaller) Reset() {
 	*x = BusyCaller{}
-	mi := &file_leadership_mesh_proto_msgTypes[10]
+	mi := &file_leadership_mesh_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1351,7 @@ func (x *BusyCaller) String() string {
 func (*BusyCaller) ProtoMessage() {}
 
 func (x *BusyCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[10]
+	mi := &file_leadership_mesh_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1364,7 @@ func (x *BusyCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BusyCaller.ProtoReflect.Descriptor instead.
 func (*BusyCaller) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{10}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BusyCaller) GetName() string {
@@ -1268,7 +1396,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[11]
+	mi := &file_leadership_mesh_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1408,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[11]
+	mi := &file_leadership_mesh_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1421,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{11}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListPeersRequest) GetMemberId() string {
@@ -1333,7 +1461,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[12]
+	mi := &file_leadership_mesh_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1473,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[12]
+	mi := &file_leadership_mesh_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1486,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{12}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListPeersResponse) GetRevision() uint64 {
@@ -1434,7 +1562,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_leadership_mesh_proto_msgTypes[13]
+	mi := &file_leadership_mesh_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1574,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[13]
+	mi := &file_leadership_mesh_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1587,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{13}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Peer) GetId() string {
@@ -1589,7 +1717,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[14]
+	mi := &file_leadership_mesh_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1729,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[14]
+	mi := &file_leadership_mesh_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1742,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{14}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{15}
 }
 
 type ListNodesResponse struct {
@@ -1633,7 +1761,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[15]
+	mi := &file_leadership_mesh_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1773,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[15]
+	mi := &file_leadership_mesh_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1786,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{15}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListNodesResponse) GetRevision() uint64 {
@@ -1716,7 +1844,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_leadership_mesh_proto_msgTypes[16]
+	mi := &file_leadership_mesh_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1856,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[16]
+	mi := &file_leadership_mesh_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1869,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{16}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Node) GetName() string {
@@ -1824,7 +1952,7 @@ type NewNode struct {
 
 func (x *NewNode) Reset() {
 	*x = NewNode{}
-	mi := &file_leadership_mesh_proto_msgTypes[17]
+	mi := &file_leadership_mesh_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1964,7 @@ func (x *NewNode) String() string {
 func (*NewNode) ProtoMessage() {}
 
 func (x *NewNode) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[17]
+	mi := &file_leadership_mesh_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1977,7 @@ func (x *NewNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewNode.ProtoReflect.Descriptor instead.
 func (*NewNode) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{17}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NewNode) GetName() string {
@@ -1898,7 +2026,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[18]
+	mi := &file_leadership_mesh_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2038,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[18]
+	mi := &file_leadership_mesh_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2051,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{18}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AddNodeRequest) GetRequestId() string {
@@ -1971,7 +2099,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[19]
+	mi := &file_leadership_mesh_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2111,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[19]
+	mi := &file_leadership_mesh_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2124,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{19}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AddNodeResponse) GetRevision() uint64 {
@@ -2024,7 +2152,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[20]
+	mi := &file_leadership_mesh_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2164,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[20]
+	mi := &file_leadership_mesh_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2177,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{20}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveNodeRequest) GetRequestId() string {
@@ -2097,7 +2225,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[21]
+	mi := &file_leadership_mesh_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2237,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[21]
+	mi := &file_leadership_mesh_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2250,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{21}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveNodeResponse) GetRevision() uint64 {
@@ -2152,7 +2280,7 @@ type ReplaceNodeRequest struct {
 
 func (x *ReplaceNodeRequest) Reset() {
 	*x = ReplaceNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[22]
+	mi := &file_leadership_mesh_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2292,7 @@ func (x *ReplaceNodeRequest) String() string {
 func (*ReplaceNodeRequest) ProtoMessage() {}
 
 func (x *ReplaceNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[22]
+	mi := &file_leadership_mesh_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2305,7 @@ func (x *ReplaceNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNodeRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{22}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReplaceNodeRequest) GetRequestId() string {
@@ -2232,7 +2360,7 @@ type ReplaceNodeResponse struct {
 
 func (x *ReplaceNodeResponse) Reset() {
 	*x = ReplaceNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[23]
+	mi := &file_leadership_mesh_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2372,7 @@ func (x *ReplaceNodeResponse) String() string {
 func (*ReplaceNodeResponse) ProtoMessage() {}
 
 func (x *ReplaceNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[23]
+	mi := &file_leadership_mesh_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2385,7 @@ func (x *ReplaceNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNodeResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{23}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReplaceNodeResponse) GetRevision() uint64 {
@@ -2285,7 +2413,7 @@ type MoveRegistrarRequest struct {
 
 func (x *MoveRegistrarRequest) Reset() {
 	*x = MoveRegistrarRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[24]
+	mi := &file_leadership_mesh_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2425,7 @@ func (x *MoveRegistrarRequest) String() string {
 func (*MoveRegistrarRequest) ProtoMessage() {}
 
 func (x *MoveRegistrarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[24]
+	mi := &file_leadership_mesh_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2438,7 @@ func (x *MoveRegistrarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrarRequest.ProtoReflect.Descriptor instead.
 func (*MoveRegistrarRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{24}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveRegistrarRequest) GetRequestId() string {
@@ -2358,7 +2486,7 @@ type MoveRegistrarResponse struct {
 
 func (x *MoveRegistrarResponse) Reset() {
 	*x = MoveRegistrarResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[25]
+	mi := &file_leadership_mesh_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2498,7 @@ func (x *MoveRegistrarResponse) String() string {
 func (*MoveRegistrarResponse) ProtoMessage() {}
 
 func (x *MoveRegistrarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[25]
+	mi := &file_leadership_mesh_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2511,7 @@ func (x *MoveRegistrarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrarResponse.ProtoReflect.Descriptor instead.
 func (*MoveRegistrarResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{25}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MoveRegistrarResponse) GetRevision() uint64 {
@@ -2410,7 +2538,7 @@ type FailingScopes struct {
 
 func (x *FailingScopes) Reset() {
 	*x = FailingScopes{}
-	mi := &file_leadership_mesh_proto_msgTypes[26]
+	mi := &file_leadership_mesh_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2422,7 +2550,7 @@ func (x *FailingScopes) String() string {
 func (*FailingScopes) ProtoMessage() {}
 
 func (x *FailingScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[26]
+	mi := &file_leadership_mesh_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2435,7 +2563,7 @@ func (x *FailingScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingScopes.ProtoReflect.Descriptor instead.
 func (*FailingScopes) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{26}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FailingScopes) GetCount() uint32 {
@@ -2487,7 +2615,7 @@ type ExpiringCertificate struct {
 
 func (x *ExpiringCertificate) Reset() {
 	*x = ExpiringCertificate{}
-	mi := &file_leadership_mesh_proto_msgTypes[27]
+	mi := &file_leadership_mesh_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2627,7 @@ func (x *ExpiringCertificate) String() string {
 func (*ExpiringCertificate) ProtoMessage() {}
 
 func (x *ExpiringCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[27]
+	mi := &file_leadership_mesh_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2640,7 @@ func (x *ExpiringCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiringCertificate.ProtoReflect.Descriptor instead.
 func (*ExpiringCertificate) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{27}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExpiringCertificate) GetKind() string {
@@ -2562,7 +2690,7 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
 	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\x9e\x11\n" +
+	"\x11ReadStatusRequest\"\xde\x11\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2607,7 +2735,18 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x14failing_worker_count\x186 \x01(\rR\x12failingWorkerCount\x12M\n" +
 	"\rother_failing\x187 \x01(\v2(.omnirelay.mesh.control.v1.FailingScopesR\fotherFailing\x12c\n" +
 	"\x15expiring_certificates\x18F \x03(\v2..omnirelay.mesh.control.v1.ExpiringCertificateR\x14expiringCertificates\x12<\n" +
-	"\x1aexpiring_certificate_count\x18G \x01(\rR\x18expiringCertificateCount\"\xe6\x05\n" +
+	"\x1aexpiring_certificate_count\x18G \x01(\rR\x18expiringCertificateCount\x12>\n" +
+	"\bfindings\x18H \x03(\v2\".omnirelay.mesh.control.v1.FindingR\bfindings\"\xee\x01\n" +
+	"\aFinding\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
+	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\x12\x12\n" +
+	"\x04what\x18\x05 \x01(\tR\x04what\x12\x12\n" +
+	"\x04todo\x18\x06 \x01(\tR\x04todo\x12+\n" +
+	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x14\n" +
+	"\x05state\x18\b \x01(\tR\x05state\x12\x18\n" +
+	"\aexample\x18\t \x01(\tR\aexample\"\xe6\x05\n" +
 	"\tSetStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x12\n" +
@@ -2803,106 +2942,109 @@ func file_leadership_mesh_proto_rawDescGZIP() []byte {
 	return file_leadership_mesh_proto_rawDescData
 }
 
-var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_leadership_mesh_proto_goTypes = []any{
 	(*ReadStatusRequest)(nil),     // 0: omnirelay.mesh.control.v1.ReadStatusRequest
 	(*ReadStatusResponse)(nil),    // 1: omnirelay.mesh.control.v1.ReadStatusResponse
-	(*SetStatus)(nil),             // 2: omnirelay.mesh.control.v1.SetStatus
-	(*VacancyCause)(nil),          // 3: omnirelay.mesh.control.v1.VacancyCause
-	(*ProcessShare)(nil),          // 4: omnirelay.mesh.control.v1.ProcessShare
-	(*TrustProblem)(nil),          // 5: omnirelay.mesh.control.v1.TrustProblem
-	(*ReachedLimit)(nil),          // 6: omnirelay.mesh.control.v1.ReachedLimit
-	(*NodeLoad)(nil),              // 7: omnirelay.mesh.control.v1.NodeLoad
-	(*BulkQueue)(nil),             // 8: omnirelay.mesh.control.v1.BulkQueue
-	(*TroubledWorker)(nil),        // 9: omnirelay.mesh.control.v1.TroubledWorker
-	(*BusyCaller)(nil),            // 10: omnirelay.mesh.control.v1.BusyCaller
-	(*ListPeersRequest)(nil),      // 11: omnirelay.mesh.control.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),     // 12: omnirelay.mesh.control.v1.ListPeersResponse
-	(*Peer)(nil),                  // 13: omnirelay.mesh.control.v1.Peer
-	(*ListNodesRequest)(nil),      // 14: omnirelay.mesh.control.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),     // 15: omnirelay.mesh.control.v1.ListNodesResponse
-	(*Node)(nil),                  // 16: omnirelay.mesh.control.v1.Node
-	(*NewNode)(nil),               // 17: omnirelay.mesh.control.v1.NewNode
-	(*AddNodeRequest)(nil),        // 18: omnirelay.mesh.control.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),       // 19: omnirelay.mesh.control.v1.AddNodeResponse
-	(*RemoveNodeRequest)(nil),     // 20: omnirelay.mesh.control.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),    // 21: omnirelay.mesh.control.v1.RemoveNodeResponse
-	(*ReplaceNodeRequest)(nil),    // 22: omnirelay.mesh.control.v1.ReplaceNodeRequest
-	(*ReplaceNodeResponse)(nil),   // 23: omnirelay.mesh.control.v1.ReplaceNodeResponse
-	(*MoveRegistrarRequest)(nil),  // 24: omnirelay.mesh.control.v1.MoveRegistrarRequest
-	(*MoveRegistrarResponse)(nil), // 25: omnirelay.mesh.control.v1.MoveRegistrarResponse
-	(*FailingScopes)(nil),         // 26: omnirelay.mesh.control.v1.FailingScopes
-	(*ExpiringCertificate)(nil),   // 27: omnirelay.mesh.control.v1.ExpiringCertificate
-	nil,                           // 28: omnirelay.mesh.control.v1.Peer.LabelsEntry
-	(*Scope)(nil),                 // 29: omnirelay.mesh.control.v1.Scope
-	(*durationpb.Duration)(nil),   // 30: google.protobuf.Duration
-	(*JobProblem)(nil),            // 31: omnirelay.mesh.control.v1.JobProblem
-	(*Process)(nil),               // 32: omnirelay.mesh.control.v1.Process
-	(*NodeLeadership)(nil),        // 33: omnirelay.mesh.control.v1.NodeLeadership
-	(*Assignment)(nil),            // 34: omnirelay.mesh.control.v1.Assignment
-	(*Zone)(nil),                  // 35: omnirelay.mesh.control.v1.Zone
-	(*ScopeCordon)(nil),           // 36: omnirelay.mesh.control.v1.ScopeCordon
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(*Finding)(nil),               // 2: omnirelay.mesh.control.v1.Finding
+	(*SetStatus)(nil),             // 3: omnirelay.mesh.control.v1.SetStatus
+	(*VacancyCause)(nil),          // 4: omnirelay.mesh.control.v1.VacancyCause
+	(*ProcessShare)(nil),          // 5: omnirelay.mesh.control.v1.ProcessShare
+	(*TrustProblem)(nil),          // 6: omnirelay.mesh.control.v1.TrustProblem
+	(*ReachedLimit)(nil),          // 7: omnirelay.mesh.control.v1.ReachedLimit
+	(*NodeLoad)(nil),              // 8: omnirelay.mesh.control.v1.NodeLoad
+	(*BulkQueue)(nil),             // 9: omnirelay.mesh.control.v1.BulkQueue
+	(*TroubledWorker)(nil),        // 10: omnirelay.mesh.control.v1.TroubledWorker
+	(*BusyCaller)(nil),            // 11: omnirelay.mesh.control.v1.BusyCaller
+	(*ListPeersRequest)(nil),      // 12: omnirelay.mesh.control.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),     // 13: omnirelay.mesh.control.v1.ListPeersResponse
+	(*Peer)(nil),                  // 14: omnirelay.mesh.control.v1.Peer
+	(*ListNodesRequest)(nil),      // 15: omnirelay.mesh.control.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),     // 16: omnirelay.mesh.control.v1.ListNodesResponse
+	(*Node)(nil),                  // 17: omnirelay.mesh.control.v1.Node
+	(*NewNode)(nil),               // 18: omnirelay.mesh.control.v1.NewNode
+	(*AddNodeRequest)(nil),        // 19: omnirelay.mesh.control.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),       // 20: omnirelay.mesh.control.v1.AddNodeResponse
+	(*RemoveNodeRequest)(nil),     // 21: omnirelay.mesh.control.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),    // 22: omnirelay.mesh.control.v1.RemoveNodeResponse
+	(*ReplaceNodeRequest)(nil),    // 23: omnirelay.mesh.control.v1.ReplaceNodeRequest
+	(*ReplaceNodeResponse)(nil),   // 24: omnirelay.mesh.control.v1.ReplaceNodeResponse
+	(*MoveRegistrarRequest)(nil),  // 25: omnirelay.mesh.control.v1.MoveRegistrarRequest
+	(*MoveRegistrarResponse)(nil), // 26: omnirelay.mesh.control.v1.MoveRegistrarResponse
+	(*FailingScopes)(nil),         // 27: omnirelay.mesh.control.v1.FailingScopes
+	(*ExpiringCertificate)(nil),   // 28: omnirelay.mesh.control.v1.ExpiringCertificate
+	nil,                           // 29: omnirelay.mesh.control.v1.Peer.LabelsEntry
+	(*Scope)(nil),                 // 30: omnirelay.mesh.control.v1.Scope
+	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
+	(*JobProblem)(nil),            // 32: omnirelay.mesh.control.v1.JobProblem
+	(*Process)(nil),               // 33: omnirelay.mesh.control.v1.Process
+	(*NodeLeadership)(nil),        // 34: omnirelay.mesh.control.v1.NodeLeadership
+	(*Assignment)(nil),            // 35: omnirelay.mesh.control.v1.Assignment
+	(*Zone)(nil),                  // 36: omnirelay.mesh.control.v1.Zone
+	(*ScopeCordon)(nil),           // 37: omnirelay.mesh.control.v1.ScopeCordon
+	(*timestamppb.Timestamp)(nil), // 38: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
-	16, // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	29, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
-	13, // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
-	29, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
-	30, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
-	31, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
-	32, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
-	33, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
-	34, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
-	34, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
-	9,  // 10: omnirelay.mesh.control.v1.ReadStatusResponse.troubled_workers:type_name -> omnirelay.mesh.control.v1.TroubledWorker
-	35, // 11: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
-	7,  // 12: omnirelay.mesh.control.v1.ReadStatusResponse.load:type_name -> omnirelay.mesh.control.v1.NodeLoad
-	36, // 13: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
-	6,  // 14: omnirelay.mesh.control.v1.ReadStatusResponse.reached_limits:type_name -> omnirelay.mesh.control.v1.ReachedLimit
-	5,  // 15: omnirelay.mesh.control.v1.ReadStatusResponse.trust_problems:type_name -> omnirelay.mesh.control.v1.TrustProblem
-	2,  // 16: omnirelay.mesh.control.v1.ReadStatusResponse.sets:type_name -> omnirelay.mesh.control.v1.SetStatus
-	29, // 17: omnirelay.mesh.control.v1.ReadStatusResponse.other_vacancies:type_name -> omnirelay.mesh.control.v1.Scope
-	26, // 18: omnirelay.mesh.control.v1.ReadStatusResponse.other_failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
-	27, // 19: omnirelay.mesh.control.v1.ReadStatusResponse.expiring_certificates:type_name -> omnirelay.mesh.control.v1.ExpiringCertificate
-	3,  // 20: omnirelay.mesh.control.v1.SetStatus.causes:type_name -> omnirelay.mesh.control.v1.VacancyCause
-	4,  // 21: omnirelay.mesh.control.v1.SetStatus.shares:type_name -> omnirelay.mesh.control.v1.ProcessShare
-	30, // 22: omnirelay.mesh.control.v1.SetStatus.stalled_for:type_name -> google.protobuf.Duration
-	26, // 23: omnirelay.mesh.control.v1.SetStatus.failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
-	37, // 24: omnirelay.mesh.control.v1.SetStatus.unserved_since:type_name -> google.protobuf.Timestamp
-	30, // 25: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
-	30, // 26: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
-	8,  // 27: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
-	10, // 28: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
-	30, // 29: omnirelay.mesh.control.v1.TroubledWorker.unopened_for:type_name -> google.protobuf.Duration
-	30, // 30: omnirelay.mesh.control.v1.TroubledWorker.retry_in:type_name -> google.protobuf.Duration
-	13, // 31: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	28, // 32: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	37, // 33: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	16, // 34: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	17, // 35: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	17, // 36: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	37, // 37: omnirelay.mesh.control.v1.FailingScopes.since:type_name -> google.protobuf.Timestamp
-	37, // 38: omnirelay.mesh.control.v1.ExpiringCertificate.expires_at:type_name -> google.protobuf.Timestamp
-	0,  // 39: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	11, // 40: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	14, // 41: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	18, // 42: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	20, // 43: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	22, // 44: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	24, // 45: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 46: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	12, // 47: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	15, // 48: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	19, // 49: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	21, // 50: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	23, // 51: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	25, // 52: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	46, // [46:53] is the sub-list for method output_type
-	39, // [39:46] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	17, // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	30, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
+	14, // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
+	30, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
+	31, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
+	32, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	33, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
+	34, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	35, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	35, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	10, // 10: omnirelay.mesh.control.v1.ReadStatusResponse.troubled_workers:type_name -> omnirelay.mesh.control.v1.TroubledWorker
+	36, // 11: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
+	8,  // 12: omnirelay.mesh.control.v1.ReadStatusResponse.load:type_name -> omnirelay.mesh.control.v1.NodeLoad
+	37, // 13: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	7,  // 14: omnirelay.mesh.control.v1.ReadStatusResponse.reached_limits:type_name -> omnirelay.mesh.control.v1.ReachedLimit
+	6,  // 15: omnirelay.mesh.control.v1.ReadStatusResponse.trust_problems:type_name -> omnirelay.mesh.control.v1.TrustProblem
+	3,  // 16: omnirelay.mesh.control.v1.ReadStatusResponse.sets:type_name -> omnirelay.mesh.control.v1.SetStatus
+	30, // 17: omnirelay.mesh.control.v1.ReadStatusResponse.other_vacancies:type_name -> omnirelay.mesh.control.v1.Scope
+	27, // 18: omnirelay.mesh.control.v1.ReadStatusResponse.other_failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
+	28, // 19: omnirelay.mesh.control.v1.ReadStatusResponse.expiring_certificates:type_name -> omnirelay.mesh.control.v1.ExpiringCertificate
+	2,  // 20: omnirelay.mesh.control.v1.ReadStatusResponse.findings:type_name -> omnirelay.mesh.control.v1.Finding
+	31, // 21: omnirelay.mesh.control.v1.Finding.age:type_name -> google.protobuf.Duration
+	4,  // 22: omnirelay.mesh.control.v1.SetStatus.causes:type_name -> omnirelay.mesh.control.v1.VacancyCause
+	5,  // 23: omnirelay.mesh.control.v1.SetStatus.shares:type_name -> omnirelay.mesh.control.v1.ProcessShare
+	31, // 24: omnirelay.mesh.control.v1.SetStatus.stalled_for:type_name -> google.protobuf.Duration
+	27, // 25: omnirelay.mesh.control.v1.SetStatus.failing:type_name -> omnirelay.mesh.control.v1.FailingScopes
+	38, // 26: omnirelay.mesh.control.v1.SetStatus.unserved_since:type_name -> google.protobuf.Timestamp
+	31, // 27: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
+	31, // 28: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
+	9,  // 29: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
+	11, // 30: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
+	31, // 31: omnirelay.mesh.control.v1.TroubledWorker.unopened_for:type_name -> google.protobuf.Duration
+	31, // 32: omnirelay.mesh.control.v1.TroubledWorker.retry_in:type_name -> google.protobuf.Duration
+	14, // 33: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	29, // 34: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	38, // 35: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	17, // 36: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	18, // 37: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	18, // 38: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	38, // 39: omnirelay.mesh.control.v1.FailingScopes.since:type_name -> google.protobuf.Timestamp
+	38, // 40: omnirelay.mesh.control.v1.ExpiringCertificate.expires_at:type_name -> google.protobuf.Timestamp
+	0,  // 41: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	12, // 42: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	15, // 43: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	19, // 44: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	21, // 45: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	23, // 46: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	25, // 47: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 48: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	13, // 49: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	16, // 50: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	20, // 51: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	22, // 52: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	24, // 53: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	26, // 54: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	48, // [48:55] is the sub-list for method output_type
+	41, // [41:48] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }
@@ -2913,15 +3055,15 @@ func file_leadership_mesh_proto_init() {
 	file_leadership_job_proto_init()
 	file_leadership_placement_proto_init()
 	file_leadership_registry_proto_init()
-	file_leadership_mesh_proto_msgTypes[12].OneofWrappers = []any{}
-	file_leadership_mesh_proto_msgTypes[16].OneofWrappers = []any{}
+	file_leadership_mesh_proto_msgTypes[13].OneofWrappers = []any{}
+	file_leadership_mesh_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_mesh_proto_rawDesc), len(file_leadership_mesh_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,23 +1,30 @@
-# Sends one page for one outage, and another page for the outage of another set or scope.
+# Sends at most two pages for the outages that begin within 30 s, however many sets and scopes they affect. A later outage notifies again.
 # Add your integrations to the two receivers, or merge the route and the inhibit rules into your own configuration.
+templates: [alertmanager.tmpl]
+
 route:
   receiver: tickets
-  group_by: [job, set, scope]
+  group_by: [job]
   # The alerts of one outage can be one evaluation apart, so keep this above Prometheus's evaluation_interval.
   group_wait: 30s
   # An alert that joins a group waits this long. With the default of 5m, a short outage could end before it is sent.
   group_interval: 30s
   routes:
-    # Another alert pages for this outage. Inhibition is not enough, because a restarted Alertmanager may hear of the total first.
+    # Only with rules-0.9.yml: another alert pages for this outage.
     - receiver: tickets
       matchers: ['alertname = LeadershipScopesUnled', 'named = true']
     # An outage of the registry has a group of its own, so it pages even during another outage.
     - receiver: pager
       matchers: ['alertname =~ "Leadership(ClusterDown|NoRegistrar|StoreSilent)"']
+    # All sets and scopes of a cluster share one group.
+    - receiver: pager
+      matchers: ['alertname =~ "Leadership.*NotServed"']
     - receiver: pager
       matchers: ['severity = critical']
-      group_by: [job, alertname, set, scope]
+      group_by: [job, alertname, code]
 
+# Use the template as the title or summary of an integration, as in
+#   pagerduty_configs: [{routing_key: KEY, description: '{{ template "leadership.title" . }}'}]
 receivers:
   - name: pager
   - name: tickets
@@ -25,15 +32,12 @@ receivers:
 inhibit_rules:
   # While the registry is down, the warnings about its nodes add nothing.
   - source_matchers: ['alertname =~ "Leadership(ClusterDown|NoRegistrar|StoreSilent)"']
-    target_matchers: ['alertname =~ "Leadership(NodeDown|NodeNotReady|VoterLost|KeepalivesUnanswered|RenewalsSlow)"']
+    target_matchers: ['alertname =~ "Leadership(NodeDown|NodeNotReady|VoterLost)"']
     equal: [job]
-  # These alerts count what the others name. They still get through from nodes before 0.9, which name nothing.
-  - source_matchers: ['alertname =~ "Leadership(Shards|Scope|More)NotServed"']
-    target_matchers: ['alertname =~ "Leadership(ScopesUnled|ShardsNotOpen|ShardsLackRoom|ElectionWindowMissed|ElectionsSlow)"']
+  # Neither do the warnings about the leaders of an outage that pages.
+  - source_matchers: ['alertname =~ "Leadership.*NotServed"']
+    target_matchers: ['code = leaders-failing']
+    equal: [job, subject]
+  - source_matchers: ['alertname =~ "Leadership.*NotServed"']
+    target_matchers: ['alertname = LeadershipElectionWindowMissed']
     equal: [job]
-  - source_matchers: ['alertname = LeadershipLoadingSlow']
-    target_matchers: ['alertname = LeadershipShardsNotOpen']
-    equal: [job]
-  - source_matchers: ['alertname = LeadershipShardsNotServed']
-    target_matchers: ['alertname = LeadershipLoadingSlow']
-    equal: [job, set]

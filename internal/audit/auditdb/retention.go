@@ -32,8 +32,16 @@ func (d *DB) spare() (spare, reserve int64) {
 	if total <= 0 { // unknown
 		return d.o.MaxBytes, 0
 	}
-	reserve = min(reserveBytes, total/8)
+	reserve = reserveOf(total)
 	return free - reserve, reserve
+}
+
+func reserveOf(total int64) int64 { return min(reserveBytes, total/8) }
+
+// LowOnSpace reports whether the disk that holds dir has less free space than a trail leaves for the node's log.
+func LowOnSpace(dir string) bool {
+	free, total := diskSpace(dir)
+	return free < reserveOf(total)
 }
 
 // limit returns the size that the file may have now. The caller holds mu.

@@ -1,0 +1,148 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/summary"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+const (
+	// longOutage is how long a scope may be unserved in a deployment. After that, an outage is critical unless it is only a load.
+	longOutage = time.Minute
+	// slowLoad is when a load raises a warning.
+	slowLoad = 70 * time.Second
+	// longBlackout is how long a set that is not new may have no open shard, even if its loads have not failed.
+	longBlackout = 5 * time.Minute
+)
+
+// memory is what one look at a ready registry leaves for the next. Its maps do not change once the watch keeps it.
+// The zero value is a look in the distant past.
+type memory struct {
+	at       time.Time
+	revision uint64
+	// stamps translates the wall times at which outages began, as their writers stored them, to this process's clock.
+	stamps map[int64]time.Time
+	// down has the beginnings of the outages whose stored times can restart without any service: a client before 0.9 reports no
+	// failures, and a registry before protocol 10 records none.
+	down       map[string]time.Time
+	severities map[topic]Severity // of all outages
+}
+
+// recall returns what the watch knows about a stored wall time, and keeps that for the next look.
+func (l *Look) recall(wallNs int64) (t time.Time, known bool) {
+	if t, known = l.before.stamps[wallNs]; known {
+		l.next.stamps[wallNs] = t
+	}
+	return t, known
+}
+
+// beginningOf returns when an outage began, on this process's clock. If the previous look did not see the outage, the scope's
+// latest vacancy began between that look and this one, whatever the wall clocks say. A crash can continue an earlier outage.
+func (l *Look) beginningOf(e *registry.CensusEntry) time.Time {
+	since := e.Outage.SinceWall
+	t, known := l.recall(since)
+	if !known {
+		vacant := max(since, e.Scope.VacantSinceNs)
+		age := min(max(0, time.Duration(l.next.at.UnixNano()-vacant)), l.next.at.Sub(l.before.at))
+		t = l.next.at.Add(-age - time.Duration(vacant-since))
+		l.next.stamps[since] = t
+	}
+	return t
+}
+
+// outageTally counts the shards of a set, or one other scope.
+type outageTally struct {
+	served, unserved int
+	state            summary.State // the worst
+	oldest, youngest time.Duration
+	harmed           time.Duration // the oldest outage that is not only a load
+	isNew            bool          // a shard has never been open
+}
+
+func (l *Look) countOutage(e *registry.CensusEntry) {
+	if !e.Unserved { // a crash can still continue its last outage
+		l.recall(cmp.Or(e.Scope.UnservedSinceNs, e.Scope.VacantSinceNs))
+	}
+	key := topic{ShardsNotServed, summary.SetOf(e.Scope.Spec.Id)}
+	if key.subject == "" {
+		if key = (topic{ScopeNotServed, e.Scope.Spec.Id}); !e.Unserved {
+			return
+		}
+	}
+	t := l.outages[key]
+	if t == nil {
+		t = &outageTally{}
+		l.outages[key] = t
+	}
+	if e.Unserved {
+		t.add(e, l.ageOf(e, key.code))
+	} else if e.Leader != nil {
+		t.served++
+	}
+}
+
+func (l *Look) ageOf(e *registry.CensusEntry, code Code) time.Duration {
+	id, began, state := e.Scope.Spec.Id, l.beginningOf(e), summary.StateOf(e)
+	if state == summary.Failing || state == summary.Vacant && code == ScopeNotServed {
+		if was, down := l.before.down[id]; down && was.Before(began) {
+			began = was
+		}
+		l.next.down[id] = began
+	}
+	return l.next.at.Sub(began)
+}
+
+func (t *outageTally) add(e *registry.CensusEntry, age time.Duration) {
+	state := summary.StateOf(e)
+	if t.unserved++; t.unserved == 1 || age < t.youngest {
+		t.youngest = age
+	}
+	if state != summary.Loading {
+		t.harmed = max(t.harmed, age)
+	}
+	t.state, t.oldest = max(t.state, state), max(t.oldest, age)
+	t.isNew = t.isNew || e.Scope.Term == 0 || e.Scope.Term == 1 && e.Leader != nil
+}
+
+// severity rates an outage. One that was critical stays so while the next worker loads, so that it does not page again if that
+// load fails.
+func (t *outageTally) severity(code Code, was Severity) Severity {
+	blackout := code == ShardsNotServed && t.served == 0 && !t.isNew && t.youngest > longBlackout
+	switch {
+	case t.harmed > longOutage, was == Critical && t.oldest > longOutage, blackout:
+		return Critical
+	case t.oldest > slowLoad:
+		return Warning
+	}
+	return Info
+}
+
+// rate rates the outages, and leaves the look to the watch.
+func (l *Look) rate() {
+	l.next.severities = map[topic]Severity{}
+	for key, t := range l.outages {
+		if t.unserved > 0 {
+			l.next.severities[key] = t.severity(key.code, l.before.severities[key])
+		}
+	}
+	l.watch.keep(l.next)
+}
+
+func (l *Look) outageFindings(limit int) []*controlpb.Finding {
+	l.rate()
+	byCode := map[Code][]*controlpb.Finding{}
+	for key, severity := range l.next.severities {
+		t := l.outages[key]
+		byCode[key.code] = append(byCode[key.code], &controlpb.Finding{
+			Code: string(key.code), Severity: string(severity), Subject: key.subject,
+			Count: uint32(t.unserved), Age: durationpb.New(t.oldest), State: t.state.String(),
+		})
+	}
+	return slices.Concat(worstOf(byCode[ShardsNotServed], summary.MaxSets), worstOf(byCode[ScopeNotServed], limit))
+}
