@@ -3,8 +3,12 @@
 package swarm
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"time"
@@ -12,9 +16,10 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/internal/shardset"
+	"github.com/omnirelay/leadership/wire"
 )
 
-// An app is the processes that serve a set of shards, or one other scope. One script at a time acts on it.
+// An app is the processes that serve a set of shards, or other scopes. One script at a time acts on it.
 type app struct {
 	d        *drill
 	subject  subject
@@ -30,6 +35,8 @@ type app struct {
 type version struct {
 	loads    time.Duration // the longest load of a shard
 	capacity int
+	refused  bool                        // a guard refuses the writes of its shards
+	lives    time.Duration               // after which the service's work fails; 0 if it does not
 	flaw     func(context.Context) error // replaces the load of shard 0, or the start of the service; may be nil
 	fatal    chan struct{}               // when it is closed, the service's work fails and its process exits
 }
@@ -57,6 +64,17 @@ func (d *drill) newSet(r *rand.Rand, name string, count, replicas int) *app {
 func (d *drill) newService(scope string) *app {
 	a := &app{d: d, subject: subject{"scope", scope}, member: strings.ReplaceAll(scope, "/", "-"), replicas: 1}
 	a.needs, a.version.fatal = []*need{{subject: a.subject, scope: scope}}, make(chan struct{})
+	return a
+}
+
+// newTenants returns a service whose one process leads many scopes.
+func (d *drill) newTenants(count int) *app {
+	a := d.newService("tenant")
+	a.subject.name, a.needs = "tenant/*", nil
+	for i := range count {
+		scope := fmt.Sprint("tenant/", i)
+		a.needs = append(a.needs, &need{subject: subject{"scope", scope}, scope: scope})
+	}
 	return a
 }
 
@@ -147,17 +165,47 @@ func (a *app) work(p *proc, c *client.Client, v version) error {
 		}
 		pause(ctx, v.loads*time.Duration(8-shard%5)/8)
 		a.d.serve(ctx, p, a.needs[shard])
+		if v.refused && shard%8 == 0 {
+			go writeInVain(ctx)
+		}
 		return context.Cause(ctx)
 	}})
 }
 
+// writeInVain keeps writing to a resource whose guard is far ahead of the registry, and ignores the refusals.
+func writeInVain(ctx context.Context) {
+	for ; ctx.Err() == nil; pause(ctx, 20*time.Second) {
+		request := must(http.NewRequestWithContext(ctx, http.MethodPost, "http://ledger/", nil))
+		if answer, err := client.StampRequests(guardAhead{}).RoundTrip(request); err == nil {
+			answer.Body.Close()
+		}
+	}
+}
+
+type guardAhead struct{}
+
+func (guardAhead) RoundTrip(r *http.Request) (*http.Response, error) {
+	token, _ := client.TokenOf(r.Context())
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", wire.ProblemContentType)
+	w.WriteHeader(http.StatusConflict)
+	fmt.Fprintf(w, `{"code": "stale-token", "scope": %q, "fence": %d, "required": %d}`, token.Scope, token.Fence, token.Fence+1<<50)
+	return w.Result(), nil
+}
+
 func (a *app) lead(p *proc, c *client.Client, v version) error {
-	return c.Run(p.ctx, []client.Scope{{ID: a.subject.name}}, func(ctx context.Context, _ client.Token) error {
+	var scopes []client.Scope
+	for _, n := range a.needs {
+		scopes = append(scopes, client.Scope{ID: n.scope})
+	}
+	return c.Run(p.ctx, scopes, func(ctx context.Context, t client.Token) error {
 		if v.flaw != nil {
 			return v.flaw(ctx)
 		}
-		a.d.serve(ctx, p, a.needs[0])
+		a.d.serve(ctx, p, a.needs[slices.IndexFunc(a.needs, func(n *need) bool { return n.scope == t.Scope })])
 		select {
+		case <-time.After(cmp.Or(v.lives, 24*time.Hour)):
+			return errWork
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-v.fatal:

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,13 +19,16 @@ var falsehoods = map[string]struct {
 	breaks rule
 	change func(*drill, *sight)
 }{
-	"only past failovers": {ruleHeard, silence("ShardsNotServed ScopesUnled")},
+	"only past failovers": {ruleHeard, silence("ShardsNotServed")},
 	"unheard voter":       {ruleHeard, silence(nodeAlerts)},
 	"unheard expiry":      {ruleHeard, silence("CallerCertificatesExpire")},
 	"unheard job":         {ruleHeard, silence(jobAlerts)},
+	"unheard failures":    {ruleHeard, silence("leaders-failing")},
+	"passing status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict = health.Verdict{Troubles: []health.Trouble{{Advisory: true}}} }},
 	"healthy status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict.Troubles = nil }},
 	"green outage":        {ruleHeard, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 0 }},
 	"no page":             {ruleNotLater, silence("NoRegistrar")},
+	"later than 0.9":      {ruleNotLater, func(d *drill, s *sight) { silence("ScopeNotServed")(d, s); s.released = nil }},
 	"late death":          {ruleNotLater, func(d *drill, s *sight) { silence(failoverAlerts)(d, s); s.released = nil }},
 	"only a count":        {ruleNamed, silence("ShardsNotServed")},
 	"flapping alert":      {ruleOnePage, func(_ *drill, s *sight) { s.alerts = s.alerts[:len(s.alerts)*int(s.at/time.Minute%2)] }},
@@ -33,11 +37,25 @@ var falsehoods = map[string]struct {
 	"endless alert":       {ruleOver, raise(alert{name: "NoRegistrar"})},
 	"unstated window":     {ruleOver, func(d *drill, _ *sight) { d.monitoring.endsAfter = nil }},
 	"endless trouble":     {ruleOver, func(_ *drill, s *sight) { s.verdict.Troubles = make([]health.Trouble, 1) }},
-	"endless red":         {ruleOver, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 1 }},
-	"stale tile":          {ruleUnknown, func(_ *drill, s *sight) { s.tiles["Led scopes"] = 66 }},
-	"empty tile":          {ruleUnknown, func(_ *drill, s *sight) { delete(s.tiles, "Led scopes") }},
-	"blank name":          {ruleUnknown, func(_ *drill, s *sight) { s.leaderTile = "" }},
-	"stale status":        {ruleUnknown, func(_ *drill, s *sight) { s.verdict.Sets = []health.Set{{Text: "48 of 48 shards open"}} }},
+	"endless advice": {ruleOver, func(_ *drill, s *sight) {
+		s.verdict.Troubles = []health.Trouble{{Code: health.OpenFiles, Advisory: true}}
+	}},
+	"endless red":       {ruleOver, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 1 }},
+	"stale tile":        {ruleUnknown, func(_ *drill, s *sight) { s.tiles["Led scopes"] = 66 }},
+	"empty tile":        {ruleUnknown, func(_ *drill, s *sight) { delete(s.tiles, "Led scopes") }},
+	"blank name":        {ruleUnknown, func(_ *drill, s *sight) { s.leaderTile = "" }},
+	"stale status":      {ruleUnknown, func(_ *drill, s *sight) { s.verdict.Sets = []health.Set{{Text: "48 of 48 shards open"}} }},
+	"unrelayed warning": {ruleRelayed, func(_ *drill, s *sight) { s.known = map[nodeTrouble]bool{{"a", health.DiskFull, "a"}: true} }},
+	"another subject": {ruleRelayed, func(_ *drill, s *sight) {
+		for i := range s.alerts {
+			s.alerts[i].about += "x"
+		}
+	}},
+	"invented alert": {ruleRelayed, raise(alert{name: "disk-full", code: health.DiskFull, about: "a"})},
+	"a page for each scope": {ruleFewPages, func(d *drill, _ *sight) {
+		d.monitoring.route.Routes = []alertRoute{{Receiver: pager, GroupBy: []string{"job", "scope"}}}
+	}},
+	"no pager": {ruleFewPages, func(d *drill, _ *sight) { d.monitoring.route.Routes = nil }},
 }
 
 func silence(names string) func(*drill, *sight) {
@@ -53,16 +71,20 @@ func raise(a alert) func(*drill, *sight) {
 func TestEachRuleOfDrillsCanBreak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(0, 0))
-		d := newDrill(t, drillPlan{mix{ttl: 15 * time.Second}, 30 * time.Second, 10}, r)
+		d := newDrill(t, drillPlan{mix{ttl: 15 * time.Second}, 30 * time.Second, 20}, r)
 		d.play(r, func() {
 			time.Sleep(time.Minute)
-			for _, name := range []string{"all workers die", "a voter is lost", "a host misses its renewal", "the job's timer stops", "the majority is lost"} {
-				d.drawBlow(r, incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == name })]).strike()
+			for _, name := range []string{
+				"all workers die", "a host with many services dies", "every leader fails after 70 s",
+				"a voter is lost", "a host misses its renewal", "the job's timer stops", "the majority is lost",
+			} {
+				d.drawBlow(r, incidentNamed(name)).strike()
 			}
 		})
 		d.with(func() {
 			d.judge()
 			d.report()
+			d.wantFrozenAlerts("ShardsNotServed ScopeNotServed ScopesUnled ElectionWindowMissed VoterLost NodeDown NodeNotReady CallerCertificatesExpire JobMissed NoRegistrar")
 			for name, f := range falsehoods {
 				if found := d.judgeChanged(f.change); !slices.ContainsFunc(found, func(b breach) bool { return b.rule == f.breaks }) {
 					t.Errorf("%s: got the breaches %v, want %q", name, found, f.breaks)
@@ -70,6 +92,19 @@ func TestEachRuleOfDrillsCanBreak(t *testing.T) {
 			}
 		})
 	})
+}
+
+func incidentNamed(name string) incident {
+	return incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == name })]
+}
+
+// wantFrozenAlerts checks that the rules of 0.9 still fire on the metrics of today's nodes.
+func (d *drill) wantFrozenAlerts(names string) {
+	for name := range strings.FieldsSeq(names) {
+		if !slices.ContainsFunc(d.sights, func(s *sight) bool { return (&sight{alerts: s.frozen}).fires(name) }) {
+			d.t.Errorf("%s of rules-0.9.yml has not fired", name)
+		}
+	}
 }
 
 // judgeChanged judges a changed copy of the drill's record.

@@ -5,6 +5,7 @@ package swarm
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // A victim is the kind of thing that an incident hits.
@@ -21,23 +23,31 @@ const (
 	nothing victim = iota // in a routine operation
 	aSet
 	aService
+	aHost
 	theJob
 	aLock
 	aCertificate
 	aVoter
+	aTarget
 	theRegistry
 )
 
-// The alerts that an incident may raise, without their prefix.
+// The alerts that an incident may raise: their names without the prefix, or the codes that LeadershipTrouble relays.
 const (
-	loadAlerts     = "LoadingSlow ShardsNotOpen "
-	failoverAlerts = "ElectionWindowMissed ElectionsSlow Churn "
-	scopeAlerts    = failoverAlerts + "ScopeNotServed MoreNotServed ScopesUnled LoadingSlow "
-	setAlerts      = failoverAlerts + loadAlerts + "ShardsNotServed ScopesUnled "
-	jobAlerts      = "JobMissed JobFailed MoreJobProblems "
-	nodeAlerts     = "VoterLost NodeDown NodeNotReady KeepalivesUnanswered RegistrarChanges "
-	registryAlerts = scopeAlerts + setAlerts + jobAlerts + nodeAlerts + "ClusterDown NoRegistrar StoreSilent RenewalsSlow "
+	loadAlerts     = "LoadingSlow "
+	failoverAlerts = "ElectionWindowMissed leaders-failing "
+	scopeAlerts    = failoverAlerts + loadAlerts + "ScopeNotServed "
+	setAlerts      = failoverAlerts + loadAlerts + "ShardsNotServed "
+	jobAlerts      = "JobMissed JobFailed job-hung "
+	nodeAlerts     = "VoterLost NodeDown NodeNotReady registrar-unstable "
+	registryAlerts = scopeAlerts + setAlerts + jobAlerts + nodeAlerts + "ClusterDown NoRegistrar StoreSilent leases-at-risk "
 )
+
+// successors has the alerts that have replaced some of earlier releases.
+var successors = map[string]string{
+	"ScopesUnled": "ShardsNotServed ScopeNotServed", "MoreNotServed": "ShardsNotServed ScopeNotServed",
+	"ShardsNotOpen": "LoadingSlow", "ShardsLackRoom": "ShardsNotServed",
+}
 
 // An incident is a kind of fault. Its function returns when the fault is to be repaired.
 type incident struct {
@@ -61,7 +71,7 @@ var incidents = []incident{
 	{name: "a load hangs", hits: aSet, raises: setAlerts, do: blow.hang, orderly: true},
 	{name: "loads take minutes", hits: aSet, raises: loadAlerts, do: blow.loadSlowly, orderly: true},
 	{name: "all workers are stopped", hits: aSet, raises: setAlerts, do: blow.scaleToZero, orderly: true},
-	{name: "the capacity is too low", hits: aSet, raises: setAlerts + "ShardsLackRoom", do: blow.lackRoom, orderly: true},
+	{name: "the capacity is too low", hits: aSet, raises: setAlerts, do: blow.lackRoom, orderly: true},
 	{name: "workers keep dying while they load", hits: aSet, raises: setAlerts, do: blow.crashLoop},
 	{name: "the leader keeps dying at its start", hits: aService, raises: scopeAlerts, do: blow.crashLoop},
 	{name: "the work keeps failing at its start", hits: aService, raises: scopeAlerts, do: blow.failToOpen, orderly: true},
@@ -71,6 +81,12 @@ var incidents = []incident{
 	{name: "the registry is down", hits: theRegistry, raises: registryAlerts, do: blow.loseRegistry},
 	{name: "the registry comes and goes", hits: theRegistry, raises: registryAlerts, do: blow.flapRegistry},
 	{name: "a host misses its renewal", hits: aCertificate, raises: "CallerCertificatesExpire", do: blow.missRenewal, needsNodes: true},
+	{name: "a host with many services dies", hits: aHost, raises: scopeAlerts, do: blow.die, sudden: true},
+	{name: "workers keep dying soon after they open", hits: aSet, raises: failoverAlerts + loadAlerts, do: blow.dieWhenOpen},
+	{name: "every leader fails after 70 s", hits: aService, raises: failoverAlerts, do: blow.failSlowly},
+	{name: "no load ends", hits: aSet, raises: setAlerts, do: blow.blackOut, orderly: true},
+	{name: "a guard refuses every write", hits: aSet, raises: "SplitBrain", do: blow.refuseWrites},
+	{name: "the registrar is not scraped", hits: aTarget, raises: "NodeDown NodeNotReady", do: blow.hideRegistrar, needsNodes: true},
 }
 
 // A blow is one occurrence of an incident.
@@ -80,6 +96,7 @@ type blow struct {
 	d     *drill
 	r     *rand.Rand
 	lasts time.Duration
+	cause *cause // set when it strikes
 }
 
 func (d *drill) drawBlow(r *rand.Rand, i incident) blow {
@@ -89,6 +106,8 @@ func (d *drill) drawBlow(r *rand.Rand, i incident) blow {
 		b.app = oneOf(r, d.apps[:2]...)
 	case aService:
 		b.app = oneOf(r, d.apps[2:]...)
+	case aHost:
+		b.app = d.apps[len(d.apps)-1]
 	case theJob:
 		b.lasts += 4 * time.Minute
 	}
@@ -134,10 +153,11 @@ func (b blow) strike() {
 		c.subject = deadLock
 	}
 	defer b.d.beginCause(c)()
+	b.cause = c
 	b.do(b)
 	b.d.with(func() { c.repaired = b.d.now(); b.d.note("! repaired: %s", c.what) })
 	switch b.hits {
-	case aSet, aService:
+	case aSet, aService, aHost:
 		good.fatal = make(chan struct{})
 		b.install(b.r, good)
 		b.d.awaitServed(b.app)
@@ -193,6 +213,62 @@ func (b blow) crashLoop() {
 		b.installFlaw(forever)
 	}
 	b.killAll()
+}
+
+// expect records that an alert must tell of the incident from some time on, until it is repaired.
+func (b blow) expect(name string, after time.Duration) {
+	b.d.with(func() { b.cause.expected, b.cause.expectedFrom = name, b.d.now()+after })
+}
+
+func (b blow) dieWhenOpen() {
+	for deaths, end := 1, forever; b.d.now() < end; deaths++ {
+		b.killAll()
+		if time.Sleep(30 * time.Second); deaths == 2 {
+			b.expect("leaders-failing", heardWithin)
+			end = b.d.now() + b.lasts
+		}
+		b.start(b.r)
+		b.d.awaitServed(b.app)
+	}
+	time.Sleep(10 * time.Second) // a worker that stops in its first 10 s has failed
+}
+
+func (b blow) failSlowly() {
+	v := b.version
+	v.lives = 70 * time.Second
+	b.install(b.r, v)
+	b.expect("leaders-failing", 2*v.lives+heardWithin)
+	time.Sleep(2*v.lives + b.lasts)
+}
+
+func (b blow) blackOut() {
+	b.install(b.r, version{loads: time.Hour})
+	b.expect("ShardsNotServed", 5*time.Minute+time.Second)
+	time.Sleep(2*time.Minute + b.lasts)
+}
+
+// refuseWrites outlasts the window of the first report on a cluster, whose registrar knows that the refusals go on.
+func (b blow) refuseWrites() {
+	v := b.version
+	v.refused = true
+	b.install(b.r, v)
+	b.expect("SplitBrain", heardWithin)
+	if time.Sleep(b.lasts); b.d.cluster != nil && b.d.has(withLongTail) {
+		time.Sleep(10 * time.Minute)
+	}
+}
+
+// hideRegistrar fails the scrapes of a healthy registrar, as after a node's replacement with an old list of targets.
+func (b blow) hideRegistrar() {
+	for _, t := range b.d.targets {
+		status, _ := t.status(b.d.ctx) // a node that does not answer is no registrar
+		if slices.ContainsFunc(status.GetNodes(), func(n *controlpb.Node) bool { return n.GetRegistrar() && n.GetName() == t.name }) {
+			b.d.with(func() { t.hidden = true })
+			defer b.d.with(func() { t.hidden = false })
+		}
+	}
+	b.expect("NodeDown", heardWithin)
+	time.Sleep(b.lasts)
 }
 
 func (b blow) stopTimer() {

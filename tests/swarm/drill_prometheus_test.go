@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/omnirelay/leadership/internal/health"
 )
 
 var (
@@ -28,7 +30,8 @@ var (
 // monitoring is what a drill knows about the shipped rules and dashboard.
 type monitoring struct {
 	ruleFiles, groups []string
-	endsAfter         map[string]time.Duration // by alert, without its prefix
+	route             alertRoute
+	endsAfter         map[string]time.Duration // by alert, without its prefix, and by code
 	tiles             []tile
 	reads             map[string]bool // the names of metrics
 }
@@ -80,8 +83,24 @@ func readMonitoring(t *testing.T) monitoring {
 		m.addReads(p.Targets[0].Expr)
 	}
 	m.addRules(t, "testdata/rules-0.8.yml")
+	m.addRules(t, labelled(t, filepath.Join(*monitoringDir, "prometheus/rules-0.9.yml"), "0.9"))
+	clear(m.endsAfter)
 	m.addRules(t, filepath.Join(*monitoringDir, "prometheus/rules.yml"))
+	for _, code := range health.Codes() {
+		m.endsAfter[string(code)] = code.Lingers()
+	}
+	m.route = readRoute(t)
 	return m
+}
+
+// labelled returns a copy of a rule file whose alerts have the label release, so that they can be evaluated beside today's.
+func labelled(t *testing.T, file, release string) string {
+	text := strings.ReplaceAll(string(must(os.ReadFile(file))), "labels: {severity:", fmt.Sprintf("labels: {release: %q, severity:", release))
+	copied := filepath.Join(t.TempDir(), filepath.Base(file))
+	if err := os.WriteFile(copied, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return copied
 }
 
 func (m *monitoring) addRules(t *testing.T, file string) {
@@ -196,7 +215,13 @@ func (s *sight) addAnswer(text string) {
 		for _, l := range promtoolLabel.FindAllStringSubmatch(sample[1], -1) {
 			labels[l[1]] = l[2]
 		}
-		a := alert{name: strings.TrimPrefix(labels["alertname"], alertPrefix), critical: labels["severity"] == "critical"}
+		a := alert{
+			name: strings.TrimPrefix(labels["alertname"], alertPrefix), critical: labels["severity"] == "critical",
+			code: health.Code(labels["code"]), about: labels["subject"],
+		}
+		if a.name == "Trouble" {
+			a.name = string(a.code)
+		}
 		for _, label := range []string{"set", "scope"} {
 			if labels[label] != "" {
 				a.subject = subject{label, labels[label]}
@@ -206,10 +231,15 @@ func (s *sight) addAnswer(text string) {
 		case labels["tile"] != "":
 			s.tiles[labels["tile"]] = must(strconv.ParseFloat(sample[2], 64))
 			s.leaderTile += labels["process"]
+		case labels["release"] == "0.9":
+			a.critical = a.critical && labels["named"] == "" // that total opens a ticket
+			s.frozen = append(s.frozen, a)
 		case labels["release"] != "":
 			s.released = append(s.released, a)
 		case a.critical || labels["severity"] == "warning":
-			s.alerts = slices.Compact(append(s.alerts, a))
+			delete(labels, "__name__")
+			delete(labels, "alertstate")
+			s.alerts, s.sent = slices.Compact(append(s.alerts, a)), append(s.sent, labels)
 		}
 	}
 }

@@ -3,6 +3,8 @@
 package swarm
 
 import (
+	"cmp"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,12 +15,14 @@ import (
 
 const (
 	ruleHeard    rule = "an outage of three minutes raises an alert, fails status and shows on a tile"
-	ruleNotLater rule = "no outage is reported later than in 0.8"
+	ruleNotLater rule = "no outage is reported later than in 0.8, or pages later than in 0.9"
 	ruleNamed    rule = "an alert names each set or other scope that is not served"
 	ruleOnePage  rule = "the critical alert of a set lasts as long as its outage"
 	ruleQuiet    rule = "routine operations raise no warning and log no error"
 	ruleOver     rule = "an alarm ends after its cause, within the window that it states"
 	ruleUnknown  rule = "a figure is unknown exactly when no ready node supplied it"
+	ruleRelayed  rule = "a node's warning of three minutes has its alert, and each relayed alert has its trouble"
+	ruleFewPages rule = "outages that begin within 30 s page at most twice, and a later outage pages again"
 )
 
 const (
@@ -43,6 +47,16 @@ type drillLog struct {
 // A subject is a set or another scope, as an alert's label names it.
 type subject struct{ label, name string }
 
+// covers reports whether an alert can be about a subject. The zero value stands for any subject.
+func (who subject) covers(a alert) bool {
+	name := a.subject.name
+	if a.code == health.LeadersFailing {
+		name = a.about
+	}
+	matches, _ := path.Match(who.name, name) // the names are valid patterns
+	return who.name == "" || name == "" || matches && (a.subject.label == "" || a.subject.label == who.label)
+}
+
 // A cause is a routine operation or an incident, until users are served again.
 type cause struct {
 	span
@@ -52,6 +66,8 @@ type cause struct {
 	subject         subject // zero if it can affect any
 	raises          []string
 	orderly, sudden bool
+	expected        string // an alert that must fire from expectedFrom until the repair, if any
+	expectedFrom    time.Duration
 }
 
 // An outage is a time in which a scope was wanted and not served.
@@ -72,7 +88,10 @@ type sight struct {
 	samples            map[string]string // by series
 	ready, statusReady bool              // a ready node answered the scrape, or status
 	verdict            health.Verdict
-	alerts, released   []alert // the warnings and worse of the shipped rules, and of those of 0.8
+	alerts, released   []alert    // the warnings and worse of the shipped rules, and of those of 0.8
+	frozen             []alert    // of the rules of 0.9
+	sent               []labelSet // the alerts as Alertmanager gets them
+	known              map[nodeTrouble]bool
 	tiles              map[string]float64
 	leaderTile         string // the text of the one tile that shows a name
 }
@@ -81,18 +100,28 @@ type alert struct {
 	name     string
 	subject  subject
 	critical bool
+	code     health.Code
+	about    string // the label subject
 }
 
-func (a alert) String() string { return strings.TrimSuffix(a.name+":"+a.subject.name, ":") }
+func (a alert) String() string {
+	return strings.TrimSuffix(a.name+":"+cmp.Or(a.subject.name, a.about), ":")
+}
 
 func (a alert) among(names string) bool { return slices.Contains(strings.Fields(names), a.name) }
+
+// raisedBy reports whether a cause may raise an alert of an earlier release, or its successor.
+func (a alert) raisedBy(c *cause) bool {
+	return slices.ContainsFunc(strings.Fields(cmp.Or(successors[a.name], a.name)), func(name string) bool { return slices.Contains(c.raises, name) })
+}
 
 func (s *sight) fires(names string) bool {
 	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among(names) })
 }
 
-func (s *sight) names(who subject) bool {
-	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.subject == who })
+// names reports whether an alert names a subject, with one of some codes if they are given.
+func (s *sight) names(who subject, codes ...health.Code) bool {
+	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.subject == who && (codes == nil || slices.Contains(codes, a.code)) })
 }
 
 // during reports whether the whole sight falls between two times.
@@ -118,6 +147,8 @@ func (d *drill) judge() {
 		d.judgeOnePage(o)
 	}
 	d.judgeErrors()
+	d.judgeRelay()
+	d.judgePages()
 }
 
 // judgeOnePage begins when the outage is old enough to raise the alert by itself.
@@ -127,7 +158,7 @@ func (d *drill) judgeOnePage(o *outage) {
 		if !s.during(o.from+statusSettles+d.ttl, o.to) || d.registryAway(span{o.from, s.at + monitorTimeout}) {
 			continue
 		}
-		pages := slices.Contains(s.alerts, alert{"ShardsNotServed", o.subject, true})
+		pages := slices.ContainsFunc(s.alerts, func(a alert) bool { return a.name == "ShardsNotServed" && a.subject == o.subject })
 		if paged && !pages {
 			d.fault(ruleOnePage, s, o.scope, "the outage %v has only the alerts %v", o.span, s.alerts)
 		}
@@ -159,7 +190,7 @@ func (d *drill) judgeOutages(s *sight) {
 		if wasAway {
 			continue
 		}
-		if !s.names(o.subject) && (o.subject.label == "set" || !d.seriesRunOut(s) || !s.fires("MoreNotServed")) {
+		if !s.names(o.subject) && (o.subject.label == "set" || !d.seriesRunOut(s) || !s.names(subject{}, health.ScopeNotServed)) {
 			d.fault(ruleNamed, s, o.scope, "the outage %v has only the alerts %v", o.span, s.alerts)
 		}
 		d.requireTile(s, o.scope, map[string]string{"set": "Shards not served", "scope": "Other scopes not served"}[o.subject.label])
@@ -184,19 +215,23 @@ func (d *drill) judgeRisksAndJobs(s *sight) {
 	}
 	for _, c := range d.causes {
 		switch {
+		case c.expected != "" && s.during(c.expectedFrom, c.repaired) && !d.registryAway(c.span):
+			if !slices.ContainsFunc(s.alerts, func(a alert) bool { return a.name == c.expected && c.subject.covers(a) }) {
+				d.fault(ruleHeard, s, c.what, "%s is not among the alerts %v", c.expected, s.alerts)
+			}
 		case c.hits == aVoter && s.during(c.from+heardWithin, c.repaired):
 			d.requireAlarm(s, c.what, s.fires("VoterLost NodeDown"))
 			d.requireTile(s, c.what, "Voters missing")
 		case c.hits == aCertificate && s.during(c.from+heardWithin, c.repaired):
 			d.requireAlarm(s, c.what, s.fires("CallerCertificatesExpire"))
 		case c.hits == theJob && s.during(c.from+heardWithin+d.plan.scrapeEvery, c.repaired):
-			d.requireAlarm(s, c.what, s.names(cronJob) || d.plan.leaderSeries == 0 && s.fires("MoreJobProblems"))
+			d.requireAlarm(s, c.what, s.names(cronJob) || d.plan.leaderSeries == 0 && s.names(subject{}, health.JobProblems))
 		}
 	}
 }
 
 func (d *drill) requireAlarm(s *sight, about string, fires bool) {
-	if !fires || len(s.verdict.Troubles) == 0 {
+	if !fires || !s.verdict.Fails() {
 		d.fault(ruleHeard, s, about, "status is %s, and the alerts are %v", s.verdict.State, s.alerts)
 	}
 }
@@ -217,9 +252,15 @@ func (d *drill) judgeDelay(c *cause) {
 		if s.during(c.from, c.repaired) {
 			warned, paged = warned || len(s.alerts) > 0, paged || slices.ContainsFunc(s.alerts, func(a alert) bool { return a.critical })
 			for _, a := range s.released {
-				due := slices.Contains(c.raises, a.name) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
+				due := a.raisedBy(c) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
 				if due && (!warned || a.critical && !paged) {
 					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
+				}
+			}
+			for _, a := range s.frozen {
+				stale := !s.ready && strings.HasSuffix(a.name, "NotServed") // 0.9 goes on aging its last samples
+				if a.critical && !stale && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
+					d.fault(ruleNotLater, s, c.what, "0.9 pages for %v, but the alerts are %v", a, s.alerts)
 				}
 			}
 			if c.sudden && !warned && s.at > deadline && !d.registryAway(span{c.from - d.recovery(), s.at}) {
@@ -230,18 +271,21 @@ func (d *drill) judgeDelay(c *cause) {
 	}
 }
 
+// pagesFor reports whether a critical alert stands for one of 0.9. Scopes beyond the limit on series share an alert.
+func (s *sight) pagesFor(old alert) bool {
+	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among(cmp.Or(successors[old.name], old.name)) && old.subject.covers(a) })
+}
+
 // judgeAlert looks for the latest cause of an alert.
 func (d *drill) judgeAlert(s *sight, a alert) {
-	var none subject
 	var until time.Duration
-	concerns := func(who subject) bool { return a.subject == none || who == none || who == a.subject }
 	for _, c := range d.causes {
-		if c.from <= s.at+monitorTimeout && concerns(c.subject) && slices.Contains(c.raises, a.name) {
+		if c.from <= s.at+monitorTimeout && c.subject.covers(a) && slices.Contains(c.raises, a.name) {
 			until = max(until, c.to)
 		}
 	}
 	for _, o := range d.outages {
-		if o.from+quietFor < min(o.to, s.at) && concerns(o.subject) && a.among(loadAlerts) {
+		if o.from+quietFor < min(o.to, s.at) && o.subject.covers(a) && a.among(loadAlerts) {
 			until = max(until, o.to)
 		}
 	}
@@ -263,15 +307,19 @@ func (d *drill) judgeErrors() {
 	}
 }
 
-// judgeAllClear requires that status and the tiles are healthy while nothing happens.
+// judgeAllClear requires that status and the tiles are healthy while nothing happens. Only an advisory trouble may last for its
+// stated window after an incident.
 func (d *drill) judgeAllClear(s *sight) {
 	lately := span{s.at - statusSettles, s.at + monitorTimeout}
 	if slices.ContainsFunc(d.causes, func(c *cause) bool { return c.meets(lately) }) ||
 		slices.ContainsFunc(d.outages, func(o *outage) bool { return o.meets(lately) }) {
 		return
 	}
-	if len(s.verdict.Troubles) > 0 {
-		d.fault(ruleOver, s, "status", "all is well, but it reports %v", s.verdict.Troubles)
+	for _, t := range s.verdict.Troubles {
+		window := span{s.at - t.Code.Lingers() - 5*time.Second, s.at}
+		if !t.Advisory || !slices.ContainsFunc(d.causes, func(c *cause) bool { return c.hits != nothing && c.meets(window) }) {
+			d.fault(ruleOver, s, "status", "all is well, but it reports %v", t)
+		}
 	}
 	for _, t := range d.monitoring.tiles {
 		if text, colour := t.shows(s); (colour == "red" || colour == "orange") && !strings.Contains(t.Targets[0].Expr, "$__range") {

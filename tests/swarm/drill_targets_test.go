@@ -39,6 +39,7 @@ type target struct {
 
 	// The history's mu guards these.
 	dropped bool // by service discovery
+	hidden  bool // its scrapes fail
 	pod     int
 }
 
@@ -89,8 +90,11 @@ func (d *drill) pageTarget() *target {
 	b := d.registry.(*storeBackend)
 	page = must(direct.Start(d.ctx, direct.Options{
 		Store: "memory", Open: countedLink{b.store.Link(time.Millisecond), &b.transactions}.Open, OnRecords: metrics.Observe, OnStoreCall: metrics.StoreCall,
+		Health: metrics.Health(),
 		Member: client.Options{Logger: d.logger, Clock: &testcluster.Clock{}, Witness: client.NoWitness},
 	}))
+	metrics.WatchStatus(page.Status)
+	d.running.Go(func() { o, _ := page.API(); metrics.Health().Run(d.ctx, o.Source.View) })
 	d.running.Go(func() {
 		defer page.Client.Close()
 		o, _ := page.API()
@@ -123,7 +127,7 @@ func (d *drill) watchTargets(ctx context.Context) {
 		if pause(ctx, at-d.now()); ctx.Err() != nil {
 			return
 		}
-		s := &sight{at: at, samples: map[string]string{}, tiles: map[string]float64{}}
+		s := &sight{at: at, samples: map[string]string{}, tiles: map[string]float64{}, known: map[nodeTrouble]bool{}}
 		call, cancel := context.WithTimeout(d.ctx, monitorTimeout)
 		views := make([]health.View, len(d.targets))
 		var all sync.WaitGroup
@@ -136,9 +140,24 @@ func (d *drill) watchTargets(ctx context.Context) {
 		}
 		all.Wait()
 		cancel()
+		d.with(func() { d.addKnown(s, views) })
 		best := health.Freshest(views)
 		s.verdict, s.statusReady = *health.Advisor{}.Judge(views, time.Now()), best != nil && best.GetStale() == ""
 		d.sights = append(d.sights, s)
+	}
+}
+
+// addKnown notes the warnings and worse that each scraped node finds in its own status. mu is held.
+func (d *drill) addKnown(s *sight, views []health.View) {
+	for i, view := range views {
+		if t := d.targets[i]; view.Status == nil || t.dropped || t.hidden {
+			continue
+		}
+		for _, series := range (health.Advisor{}).Judge([]health.View{view}, time.Now()).Series() {
+			if series.Severity != health.Info {
+				s.known[nodeTrouble{view.Name, series.Code, series.Subject}] = true
+			}
+		}
 	}
 }
 
@@ -154,6 +173,9 @@ func (t *target) view(ctx context.Context) health.View {
 func (d *drill) addSamples(s *sight, t *target, text string) {
 	if t.dropped {
 		return
+	}
+	if t.hidden {
+		text = ""
 	}
 	labels := fmt.Sprintf(`{job="leadership",instance=%q`, numbered(t.name, t.pod))
 	s.samples["up"+labels+"}"] = strconv.Itoa(min(len(text), 1))

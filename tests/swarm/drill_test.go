@@ -92,7 +92,7 @@ func newDrill(t *testing.T, p drillPlan, r *rand.Rand) *drill {
 		}
 	}
 	d.with(func() { d.note("! scrapes every %v, with %d leader series", p.scrapeEvery, p.leaderSeries) })
-	d.apps = []*app{d.newSet(r, "orders", 48, 3), d.newSet(r, "carts", 16, 1), d.newService("global-control"), d.newService("billing/eu")}
+	d.apps = []*app{d.newSet(r, "orders", 48, 3), d.newSet(r, "carts", 16, 1), d.newService("global-control"), d.newService("billing/eu"), d.newTenants(12)}
 	return d
 }
 
