@@ -51,6 +51,9 @@ func (r *Replica) trackRefusal(s *registry.SessionStatus, k *core.Keepalive) {
 
 // refusals returns a copy of the list, without the sessions that have ended.
 func (r *Replica) refusals() (live []Refusal) {
+	if r.direct != nil {
+		return r.directRefusals()
+	}
 	for _, o := range r.splitBrain.refusals {
 		if _, found := r.env.Registry.Session(o.Session); found && r.env.TermOpen {
 			live = append(live, o)
@@ -63,12 +66,22 @@ func (r *Replica) refusals() (live []Refusal) {
 // the store has confirmed a keepalive. It reports no fence that the member has led under, because it recovers from lost writes
 // by itself.
 
+// directRefusals returns the one refusal that the store names.
+func (r *Replica) directRefusals() []Refusal {
+	if id, required, found := r.direct.Refusal(); found && r.isOutOfReach(required) {
+		if s, live := r.env.Registry.Session(id); live {
+			return []Refusal{{id, s.MemberID, required}}
+		}
+	}
+	return nil
+}
+
 // holdRefusal keeps a keepalive with a refusal until it is acknowledged.
 func (r *Replica) holdRefusal(k *core.Keepalive) {
-	if _, refused := r.refusalIn(k); refused {
-		if at := r.attached.bySession[k.Session]; at != nil && at.refusal == nil {
-			at.refusal = &core.Keepalive{Number: k.Number, Seen: k.Seen}
-		}
+	if _, refused := r.refusalIn(k); !refused {
+		r.direct.SetRequired(k.Session, core.Claim{})
+	} else if at := r.attached.bySession[k.Session]; at != nil && at.refusal == nil {
+		at.refusal = &core.Keepalive{Number: k.Number, Seen: k.Seen}
 	}
 }
 
@@ -80,6 +93,8 @@ func (r *Replica) judgeHeldRefusal(a *core.Ack) {
 	}
 	if s, live := r.env.Registry.Session(a.Session); live {
 		r.reportSetBack(s.MemberID, at.refusal)
+		required, _ := r.refusalIn(at.refusal)
+		r.direct.SetRequired(a.Session, required)
 	}
 	at.refusal = nil
 }

@@ -448,7 +448,8 @@ type KeepAliveRequest struct {
 	// leaders of one scope. A member that leads more scopes should rotate through them.
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
 	// Optional. The highest fencing token that the member has seen, either its own or one that a resource required. A
-	// token above the next one that the registry would issue shows that the log was rolled back.
+	// token above the next one that the registry would issue shows that the log was rolled back. Stop sending a required
+	// token a minute or two after the last refusal, because the nodes report a trouble for as long as they receive it.
 	Seen []*Claim `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`
 	// Set this to true if the member understands SessionView.after, position and more. Otherwise the node sends complete
 	// views until it sees the member return a position.

@@ -37,6 +37,8 @@ type ownSession struct {
 	// See stamp.go.
 	jobTTL      time.Duration // 0: it needs no stamps
 	heartbeatAt core.Time     // when the latest heartbeat was sent
+	// See refusal.go.
+	required core.Claim
 }
 
 // ackedAge returns how much of the lease has passed. It is 0 before the first acknowledgement.

@@ -131,6 +131,7 @@ func (l *Log) renewCall() *store.Renew {
 	for _, id := range ids {
 		l.addHolderHints(r, id)
 	}
+	l.updateRefusal(r)
 	return r
 }
 

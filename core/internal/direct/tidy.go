@@ -112,7 +112,11 @@ func (l *Log) outdated(h store.Cell) bool {
 	if s, ok := parseSighting(h); ok {
 		return !l.current(s)
 	}
-	if id, ok := sessionOfHint(h.Name); ok {
+	id, ok := sessionOfHint(h.Name)
+	if h.Name == refusalHint {
+		id, _, ok = parseRefusal(string(h.Value))
+	}
+	if ok {
 		return l.keeper.watched[id] == nil && id < l.env.Registry.NextSession()
 	}
 	t, ok := parseTurn(h)
