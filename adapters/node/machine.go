@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
@@ -35,6 +36,8 @@ func (realMachine) OpenLog(c *config.Config, logger *slog.Logger) (nodeenv.Log, 
 	}
 	return nil, boot, err
 }
+
+func (realMachine) LowOnSpace(c *config.Config) bool { return auditdb.LowOnSpace(c.DataDir) }
 
 func (realMachine) Listen(address string, http3 bool) (*transport.Dual, error) {
 	if http3 {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/health"
 )
@@ -28,9 +27,9 @@ func (n *Node) watchVitals(ctx context.Context) {
 }
 
 func (n *Node) vitals() health.Vitals {
-	v := health.Vitals{CAExpires: n.caExpiry().At}
+	v := health.Vitals{CAExpires: n.caExpiry().At, LowOnSpace: n.env.Machine.LowOnSpace(n.config)}
 	if _, onMachine := n.log.(*raftlog.Log); onMachine { // tests run nodes in memory
-		v.LowOnSpace, v.OpenFiles, v.MaxFiles = auditdb.LowOnSpace(n.config.DataDir), openFiles(), int(n.files)
+		v.OpenFiles, v.MaxFiles = openFiles(), int(n.files)
 	}
 	if n.auditStats != nil {
 		s := n.auditStats()

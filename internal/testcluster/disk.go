@@ -3,6 +3,7 @@ package testcluster
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -17,6 +18,7 @@ var errNoPower = errors.New("the machine has no power")
 // was not, nothing.
 type Disk struct {
 	SyncTime time.Duration // how long it takes to make something durable
+	Full     atomic.Bool   // only the reserve is left, so writes still succeed
 
 	mu    sync.Mutex
 	boot  log.Boot

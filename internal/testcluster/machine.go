@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
@@ -28,6 +29,7 @@ type Machine struct {
 	Name    string
 	cluster *Cluster
 	Disk    Disk
+	Wall    wallclock.Stepped // dates the entries that the node proposes
 	Config  config.Config
 
 	DialIssuer resolve.DialFunc // nil unless a test has a token issuer
@@ -109,7 +111,15 @@ func (m *Machine) Host() *host.Host {
 func (m *Machine) Check(*config.Config) error { return nil }
 
 // Clock implements [nodeenv.Machine].
-func (m *Machine) Clock() leaseclock.Source { return &Clock{} }
+func (m *Machine) Clock() leaseclock.Source {
+	return struct {
+		*Clock
+		*wallclock.Stepped
+	}{&Clock{}, &m.Wall}
+}
+
+// LowOnSpace implements [nodeenv.Machine].
+func (m *Machine) LowOnSpace(*config.Config) bool { return m.Disk.Full.Load() }
 
 // OpenLog implements [nodeenv.Machine].
 func (m *Machine) OpenLog(*config.Config, *slog.Logger) (nodeenv.Log, log.Boot, error) {

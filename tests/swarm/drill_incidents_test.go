@@ -27,7 +27,9 @@ const (
 	theJob
 	aLock
 	aCertificate
+	aClock
 	aVoter
+	aDisk
 	aTarget
 	theRegistry
 )
@@ -87,6 +89,9 @@ var incidents = []incident{
 	{name: "no load ends", hits: aSet, raises: setAlerts, do: blow.blackOut, orderly: true},
 	{name: "a guard refuses every write", hits: aSet, raises: "SplitBrain", do: blow.refuseWrites},
 	{name: "the registrar is not scraped", hits: aTarget, raises: "NodeDown NodeNotReady", do: blow.hideRegistrar, needsNodes: true},
+	{name: "a leader restarts while clocks are behind", hits: aService, raises: failoverAlerts, do: blow.restartUnderSlowClocks},
+	{name: "the leader dies while clocks are ahead", hits: aService, raises: scopeAlerts, do: blow.dieUnderFastClocks, sudden: true},
+	{name: "a disk is full", hits: aDisk, raises: "disk-full", do: blow.fillDisk, needsNodes: true},
 }
 
 // A blow is one occurrence of an incident.
@@ -247,13 +252,13 @@ func (b blow) blackOut() {
 	time.Sleep(2*time.Minute + b.lasts)
 }
 
-// refuseWrites outlasts the window of the first report on a cluster, whose registrar knows that the refusals go on.
+// refuseWrites can outlast the window of the first report.
 func (b blow) refuseWrites() {
 	v := b.version
 	v.refused = true
 	b.install(b.r, v)
 	b.expect("SplitBrain", heardWithin)
-	if time.Sleep(b.lasts); b.d.cluster != nil && b.d.has(withLongTail) {
+	if time.Sleep(b.lasts); b.d.has(withLongTail) {
 		time.Sleep(10 * time.Minute)
 	}
 }

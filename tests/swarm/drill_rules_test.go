@@ -4,8 +4,10 @@ package swarm
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -258,8 +260,7 @@ func (d *drill) judgeDelay(c *cause) {
 				}
 			}
 			for _, a := range s.frozen {
-				stale := !s.ready && strings.HasSuffix(a.name, "NotServed") // 0.9 goes on aging its last samples
-				if a.critical && !stale && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
+				if a.critical && !d.restsOnOldSamples(s, a) && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
 					d.fault(ruleNotLater, s, c.what, "0.9 pages for %v, but the alerts are %v", a, s.alerts)
 				}
 			}
@@ -269,6 +270,22 @@ func (d *drill) judgeDelay(c *cause) {
 		}
 		before = s.released
 	}
+}
+
+// restsOnOldSamples reports whether 0.9 pages for an outage that no node reports. It goes on aging its last samples while no node
+// is ready. After such a gap, it takes a set as failing for two minutes if some shard failed before the gap, and any fails now.
+func (d *drill) restsOnOldSamples(s *sight, a alert) bool {
+	if !s.ready {
+		return strings.HasSuffix(a.name, "NotServed")
+	}
+	gap := slices.ContainsFunc(d.sights, func(before *sight) bool { return !before.ready && before.during(s.at-2*time.Minute, s.at) })
+	for series, value := range s.samples {
+		if strings.HasPrefix(series, "mesh_leadership_set_unserved_seconds") && strings.Contains(series, fmt.Sprintf("set=%q", a.subject.name)) &&
+			must(strconv.ParseFloat(value, 64)) > time.Minute.Seconds() {
+			return false
+		}
+	}
+	return gap && a.name == "ShardsNotServed"
 }
 
 // pagesFor reports whether a critical alert stands for one of 0.9. Scopes beyond the limit on series share an alert.

@@ -54,6 +54,8 @@ type Machine interface {
 	// Check reports the settings that do not fit the machine's files and addresses.
 	Check(c *config.Config) error
 	OpenLog(c *config.Config, logger *slog.Logger) (Log, log.Boot, error)
+	// LowOnSpace reports whether the disk of the data directory has less free space than a node keeps in reserve.
+	LowOnSpace(c *config.Config) bool
 	Listen(address string, http3 bool) (*transport.Dual, error)
 	NewPeers(o peers.Options) (Peers, error)
 	// Clock returns nil to select the operating system's clock.
