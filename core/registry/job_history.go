@@ -63,6 +63,8 @@ const (
 	longRun = 24 * time.Hour
 	// failureShown is how long the failure of a named key is a problem. Nothing may ever run that job again.
 	failureShown = 24 * time.Hour
+	// futurePeriod is how far ahead a period must start to count as blocking its schedule. It is what callers' clocks may be ahead.
+	futurePeriod = time.Minute
 )
 
 // JobProblem is something about a job that needs an operator's attention.
@@ -113,6 +115,38 @@ func (l *JobListing) Overdue(wallNs int64) (scopes []string) {
 		}
 	}
 	return scopes
+}
+
+// BlockedJob is a schedule whose present period cannot run, because a period in the future supersedes it.
+type BlockedJob struct {
+	Scope, Schedule string
+	// UntilWall is when the latest recorded period starts, in Unix nanoseconds.
+	UntilWall int64
+}
+
+// Blocked returns the schedules that are blocked at a wall time in Unix nanoseconds, sorted by scope. Either they ran under
+// clocks that were ahead, or that wall time is behind.
+func (l *JobListing) Blocked(wallNs int64) (all []BlockedJob) {
+	soonS := (wallNs + int64(futurePeriod)) / int64(time.Second)
+	for _, job := range l.jobs {
+		h := tables.HistoryOf(job)
+		if l.ownDates {
+			h.ReachedS = soonS
+		}
+		for _, schedule := range h.Schedules() {
+			var latestS int64
+			for _, k := range job.Keys {
+				if k.Period.GetSchedule() == schedule && tables.BeganWhenRecorded(k) {
+					latestS = max(latestS, k.Period.StartS)
+				}
+			}
+			if latestS > soonS && h.Verdict(&logpb.BeginRun{Period: &logpb.Period{Schedule: schedule, StartS: soonS}}) == core.KeySuperseded {
+				all = append(all, BlockedJob{job.Scope, schedule, latestS * int64(time.Second)})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b BlockedJob) int { return cmp.Compare(a.Scope, b.Scope) })
+	return all
 }
 
 // RecordedSchedule returns the name under which a schedule last ran, or else under which a caller first waited for it. That

@@ -56,6 +56,25 @@ func TestAFailedJobCanAlsoBeOverdue(t *testing.T) {
 	}
 }
 
+func TestAPeriodInTheFutureBlocksAJob(t *testing.T) {
+	s := registrytest.OneHost(t)
+	want := func(now time.Duration, blocked ...registry.BlockedJob) {
+		t.Helper()
+		if got := s.Reg.ListJobs().Blocked(int64(now)); !slices.Equal(got, blocked) {
+			t.Errorf("at %v, got %v, want %v", now, got, blocked)
+		}
+	}
+	s.Wall = 2 * time.Hour
+	s.Run(registrytest.Hour(2), registrytest.Hour(50)) // only a host is ahead
+	want(2 * time.Hour)
+	s.Wall = 26 * time.Hour
+	s.Run(registrytest.Hour(26))
+	want(3*time.Hour, registry.BlockedJob{Scope: "job", Schedule: "1h", UntilWall: int64(26 * time.Hour)})
+	want(26*time.Hour - time.Minute)
+	s.OK("forget-key job schedule=1h")
+	want(3 * time.Hour)
+}
+
 func TestAJobThatNeverSucceededBecomesOverdue(t *testing.T) {
 	for _, keys := range [][2]string{{"v1 overdue=90m", "v2 overdue=90m"}, {registrytest.Hour(1) + " period=1h", registrytest.Hour(2) + " period=1h"}} {
 		s := registrytest.ScriptAt(t, 6, "open a", "stand 1 scope=job declare=1")

@@ -81,10 +81,15 @@ func (g *Registry) Job(scope string) (JobStatus, bool) {
 }
 
 // JobListing holds the jobs of one revision. Later entries do not change it.
-type JobListing struct{ jobs []*logpb.Job }
+type JobListing struct {
+	jobs     []*logpb.Job
+	ownDates bool // a period supersedes others only for the copies whose clocks have reached it
+}
 
 // ListJobs returns all jobs. It copies only a list of pointers.
-func (g *Registry) ListJobs() *JobListing { return &JobListing{slices.Clone(g.m.State.Jobs)} }
+func (g *Registry) ListJobs() *JobListing {
+	return &JobListing{slices.Clone(g.m.State.Jobs), g.m.JobHistoryAt("", 0).ReachedS != 0}
+}
 
 // Len returns the number of jobs.
 func (l *JobListing) Len() int { return len(l.jobs) }
@@ -100,7 +105,7 @@ func (l *JobListing) Scopes(after string, n int) []string {
 
 // ByHealth separates the jobs that have a problem at wallNs, a time in Unix nanoseconds, from the others.
 func (l *JobListing) ByHealth(wallNs int64) (troubled, others *JobListing) {
-	troubled, others = &JobListing{}, &JobListing{}
+	troubled, others = &JobListing{ownDates: l.ownDates}, &JobListing{ownDates: l.ownDates}
 	for _, job := range l.jobs {
 		into := others
 		if len((JobHistory{tables.HistoryOf(job)}).Problems(wallNs)) > 0 {

@@ -52,6 +52,7 @@ const (
 	JobOverdue  Code = "job-overdue"
 	JobFailed   Code = "job-failed"
 	JobHung     Code = "job-hung"
+	JobBlocked  Code = "job-blocked"
 	JobProblems Code = "job-problems"
 )
 
@@ -114,6 +115,7 @@ var codes = map[Code]struct {
 	JobOverdue:  {Warning, 0},
 	JobFailed:   {Warning, 0},
 	JobHung:     {Warning, 0},
+	JobBlocked:  {Warning, 0},
 	JobProblems: {Warning, 0},
 }
 

@@ -149,6 +149,8 @@ func (a Advisor) findingTrouble(group []*controlpb.Finding) Trouble {
 		t.What = "leaders of " + names("sets or scopes") + " have failed twice in a row within ten minutes"
 		t.Todo = "read their logs, and repair the cause or roll them back; " +
 			a.command("mesh", "leaders", "audit", "--scope", cmp.Or(group[0].GetExample(), "SCOPE")) + " names them"
+	case JobBlocked:
+		t.Todo = a.blockedRemedy(group[0])
 	}
 	return t
 }

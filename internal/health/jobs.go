@@ -47,6 +47,28 @@ func OverdueJobs(jobs *registry.JobListing, listed []*controlpb.JobProblem) (fou
 	return found
 }
 
+// BlockedJobs finds the jobs that a period in the future keeps from running. At most limit of them have their own finding.
+func BlockedJobs(jobs *registry.JobListing, limit int) (found []*controlpb.Finding) {
+	blocked := slices.CompactFunc(jobs.Blocked(time.Now().UnixNano()), func(a, b registry.BlockedJob) bool { return a.Scope == b.Scope })
+	for _, b := range blocked[:min(len(blocked), limit)] {
+		f := JobBlocked.finding(b.Scope, fmt.Sprintf("job %s (every %s) cannot run before %s, because that period has already been recorded",
+			b.Scope, b.Schedule, clock(time.Unix(0, b.UntilWall))), "")
+		f.Example = b.Schedule
+		found = append(found, f)
+	}
+	if more := len(blocked) - len(found); more > 0 {
+		f := JobBlocked.finding("", fmt.Sprintf("periods in the future block %d more jobs", more), "")
+		f.Count = uint32(more)
+		found = append(found, f)
+	}
+	return found
+}
+
+func (a Advisor) blockedRemedy(f *controlpb.Finding) string {
+	return "check the clocks; if they were ahead and are right now, run " +
+		a.command("jobs", "forget", "--scope", cmp.Or(f.GetSubject(), "SCOPE"), "--schedule", cmp.Or(f.GetExample(), "SCHEDULE"))
+}
+
 func (a Advisor) jobProblem(p *controlpb.JobProblem, now time.Time) string {
 	job, when := "job "+p.GetScope(), a.when(p.GetSince().AsTime(), now)
 	if p.GetSchedule() != "" {

@@ -47,9 +47,11 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 	var jobs *registry.JobListing
 	var census *registry.Census
 	var look *health.Look
+	var datesJobs bool // this replica's clock decides which periods have begun
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		jobs, census, look = g.ListJobs(), g.Census(time.Now().UnixNano()), cmp.Or(s.o.Health, &health.Watch{}).Look(g, st)
 		answer.Stale, answer.Revision = st.NotReadyReason, g.Revision()
+		datesJobs = st.Ready && (st.IsRegistrar || g.ClusterID() == core.DirectCluster)
 		if g.Wait() > 0 {
 			answer.ElectionWait = durationpb.New(g.Wait())
 		}
@@ -70,6 +72,9 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxJobs)])
 	if answer.Stale == "" {
 		answer.Findings = append(answer.Findings, health.OverdueJobs(jobs, answer.JobProblems)...)
+	}
+	if datesJobs {
+		answer.Findings = append(answer.Findings, health.BlockedJobs(jobs, maxJobs)...)
 	}
 	answer.Load = s.loadProto(ctx)
 	return answer
