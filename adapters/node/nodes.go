@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -109,6 +110,9 @@ func (n *Node) peersOptions() peers.Options {
 		ClusterID: n.config.ClusterID, Self: n.config.Replica(),
 		Certificates: n.certificates, Deliver: n.host.Deliver, Unreachable: n.host.Unreachable, Logger: n.logger,
 		Open: !n.config.Registry.External(), Removed: n.host.Removed,
+	}
+	if at, err := netip.ParseAddrPort(n.peerListener.TCP.Addr().String()); err == nil {
+		o.ListenIP = at.Addr()
 	}
 	for _, p := range n.config.Peers {
 		o.Nodes = append(o.Nodes, peers.Node{ID: p.Replica(), Name: p.ID, Address: p.Address})

@@ -116,13 +116,13 @@ func (p *Peers) admit(ctx context.Context, conn *tls.Conn) (core.NodeID, *bufio.
 	case core.NodeID(h.GetTo()) != p.o.Self:
 		err = fmt.Errorf("hello.to: the caller expects node %d, but this is node %d: check the addresses", h.GetTo(), p.o.Self)
 	default:
-		err = p.enter(Node{ID: core.NodeID(h.GetFrom()), Name: id.Name, Address: h.GetAddress()}, conn.NetConn())
+		err = p.enter(Node{ID: core.NodeID(h.GetFrom()), Name: id.Name, Address: h.GetAddress()}, conn.NetConn(), fallbacks(h, conn.RemoteAddr(), conn.LocalAddr())...)
 	}
 	return core.NodeID(h.GetFrom()), in, err
 }
 
 // enter counts a connection until leave, if the node with this name may speak under this id.
-func (p *Peers) enter(n Node, conn net.Conn) error {
+func (p *Peers) enter(n Node, conn net.Conn, fallbacks ...string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch known, is := p.known[n.ID]; {
@@ -138,7 +138,7 @@ func (p *Peers) enter(n Node, conn net.Conn) error {
 		p.inbound[n.ID] = all[1:]
 	}
 	p.inbound[n.ID] = append(p.inbound[n.ID], conn)
-	p.connect(announced, n)
+	p.connect(announced, n, fallbacks...)
 	if out := p.outbound[n.ID]; out != nil {
 		signal(out.called)
 	}

@@ -54,14 +54,14 @@ type outbound struct {
 	logger    *slog.Logger
 }
 
-func (p *Peers) startOutbound(from source, n Node) *outbound {
+func (p *Peers) startOutbound(from source, n Node, fallbacks []string) *outbound {
 	ctx, cancel := context.WithCancel(p.ctx)
 	out := &outbound{
 		id: n.ID, name: n.Name, peers: p, cancel: cancel, messages: newQueue(maxQueued, maxQueuedBytes, maxQueuedAge),
 		snapshots: make(chan corelog.Message, 1), called: make(chan struct{}, 1), reports: rate.Sometimes{Interval: 50 * time.Millisecond},
 		logger: p.o.Logger.With("peer", n.Name),
 	}
-	out.route.learn(from, n.Address)
+	out.route.learn(from, n.Address, fallbacks...)
 	p.tasks.Go(func() { out.run(ctx) })
 	p.tasks.Go(func() { out.runSnapshots(ctx) })
 	return out
@@ -84,7 +84,7 @@ type failure struct {
 // run keeps a connection to the peer until ctx ends. Each round tries all of the peer's addresses.
 func (out *outbound) run(ctx context.Context) {
 	for o := (outage{logged: map[failure]time.Time{}}); ctx.Err() == nil; o.rounds++ {
-		for _, address := range out.route.candidates() {
+		for address := range out.route.round {
 			if !out.try(ctx, address, &o) {
 				break
 			}
@@ -101,7 +101,7 @@ func (out *outbound) run(ctx context.Context) {
 func (out *outbound) try(ctx context.Context, address string, o *outage) (next bool) {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
-	out.route.begin(address, abort)
+	fallback := out.route.begin(address, abort)
 	connected := false
 	err := out.exchange(ctx, address, func(ctx context.Context, conn *tls.Conn) error {
 		connected = true
@@ -123,6 +123,10 @@ func (out *outbound) try(ctx context.Context, address string, o *outage) (next b
 	out.unreachable()
 	if errors.Is(err, errRemoved) {
 		out.peers.o.Removed()
+	}
+	if fallback && !connected { // it is often wrong, and the failure of the peer's own address is in the log
+		out.logger.Debug("the peer is not at its fallback address", "address", address, "error", err)
+		return true
 	}
 	maps.DeleteFunc(o.logged, func(_ failure, at time.Time) bool { return time.Since(at) > time.Minute })
 	op, _ := errors.AsType[*net.OpError](err)
@@ -153,7 +157,8 @@ func (out *outbound) exchange(ctx context.Context, address string, send func(con
 	conn := tls.Client(quietconn.Wrap(raw), o.Certificates.Client(out.name, Protocol))
 	in := bufio.NewReader(conn)
 	_ = conn.SetReadDeadline(time.Now().Add(deadAfter)) // the next read tells of a closed connection
-	if _, err := protodelim.MarshalTo(conn, &nodepb.Hello{ClusterId: o.ClusterID, From: uint64(o.Self), To: uint64(out.id), Address: out.peers.address}); err != nil {
+	hello := &nodepb.Hello{ClusterId: o.ClusterID, From: uint64(o.Self), To: uint64(out.id), Address: out.peers.address, Ip: ownIP(o.ListenIP, raw.LocalAddr())}
+	if _, err := protodelim.MarshalTo(conn, hello); err != nil {
 		return err
 	}
 	if err := readAnswer(in); err != nil {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -44,12 +45,14 @@ type Node struct {
 	Address string // host:port of its peer listener
 }
 
-// Options are the settings of Peers. All are required.
+// Options are the settings of Peers. All but ListenIP are required.
 type Options struct {
 	ClusterID string
 	Self      core.NodeID
 	// Nodes are those of the configuration. The address of Self, if it is among them, is told to the others.
 	Nodes []Node
+	// ListenIP is the IP address of this node's peer listener, unless that listens on all of them.
+	ListenIP netip.Addr
 	// Open admits unknown nodes whose name gives their id: they may have been added since.
 	Open         bool
 	Certificates *transport.Certificates
@@ -136,18 +139,18 @@ func (p *Peers) learn(from source, nodes []Node) {
 }
 
 // connect adds an address of a node, and begins to connect to a node that had none. mu is held.
-func (p *Peers) connect(from source, n Node) {
+func (p *Peers) connect(from source, n Node, fallbacks ...string) {
 	switch out := p.outbound[n.ID]; {
 	case p.ctx.Err() != nil, !usable(n.Address):
 	case out != nil && out.name == n.Name:
-		out.route.learn(from, n.Address)
+		out.route.learn(from, n.Address, fallbacks...)
 	case out == nil && len(p.outbound) >= maxPeers:
 		p.warn("cannot connect to a node: the peer limit is reached", "peer", n.Name, "most", maxPeers)
 	default:
 		if out != nil {
 			out.cancel()
 		}
-		p.outbound[n.ID] = p.startOutbound(from, n)
+		p.outbound[n.ID] = p.startOutbound(from, n, fallbacks)
 	}
 }
 

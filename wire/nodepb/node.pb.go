@@ -143,7 +143,10 @@ type Hello struct {
 	To        uint64                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
 	// host:port of the sender's peer listener. A node that joins or is behind does not know
 	// every node yet, and could not answer. Empty: unchanged.
-	Address       string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// The IP address of the sender's peer listener, for a receiver whose DNS still has an old one. The connection's source
+	// does not show it behind NAT or a sidecar proxy. Empty before 1.0.
+	Ip            string `protobuf:"bytes,5,opt,name=ip,proto3" json:"ip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -202,6 +205,13 @@ func (x *Hello) GetTo() uint64 {
 func (x *Hello) GetAddress() string {
 	if x != nil {
 		return x.Address
+	}
+	return ""
+}
+
+func (x *Hello) GetIp() string {
+	if x != nil {
+		return x.Ip
 	}
 	return ""
 }
@@ -963,13 +973,14 @@ const file_node_proto_rawDesc = "" +
 	"node.proto\x12\x1comnirelay.leadership.node.v1\"<\n" +
 	"\x06Answer\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"d\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"t\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x18\n" +
-	"\aaddress\x18\x04 \x01(\tR\aaddress\"\x84\x05\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x0e\n" +
+	"\x02ip\x18\x05 \x01(\tR\x02ip\"\x84\x05\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x14\n" +
