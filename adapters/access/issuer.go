@@ -34,6 +34,9 @@ type Issuer struct {
 	GroupsClaim   string `yaml:"groupsClaim"` // a name or a path with dots; empty: groups
 	// TrustDomain accepts only JWT-SVIDs of this SPIFFE trust domain. They need no iss claim unless Issuer is set.
 	TrustDomain string `yaml:"trustDomain"`
+	// IssuerFromToken takes the place of Issuer. The iss claim must then equal that of the token in JWKSTokenFile, as of the
+	// last call of [New] or [Authenticator.Set].
+	IssuerFromToken bool `yaml:"issuerFromToken"`
 }
 
 // Check validates an issuer that follows the earlier ones in a list. It reads no file.
@@ -47,7 +50,11 @@ func (i Issuer) Check(earlier []Issuer) error {
 		return errors.New("ca: trusts client certificates, and cannot be combined with settings for tokens; use jwksCa for the CA of a URL")
 	case i.CA != "":
 		return nil
-	case i.Issuer == "" && (i.TrustDomain == "" || i.JWKS == ""):
+	case i.IssuerFromToken && (i.Issuer != "" || i.TrustDomain != ""):
+		return errors.New("issuerFromToken: cannot be combined with issuer or trustDomain; remove one of them")
+	case i.IssuerFromToken && (i.JWKS == "" || i.JWKSTokenFile == ""):
+		return errors.New("issuerFromToken: needs the node's own token and the URL of the keys; set jwksTokenFile and jwks")
+	case !i.IssuerFromToken && i.Issuer == "" && (i.TrustDomain == "" || i.JWKS == ""):
 		return errors.New("is incomplete; set ca for certificates, issuer for tokens, or trustDomain and jwks for JWT-SVIDs")
 	case i.TrustDomain != "" && (strings.Contains(i.TrustDomain, "/") || !isSPIFFE(spiffeScheme+i.TrustDomain+"/x")):
 		return fmt.Errorf("trustDomain: %q is invalid; write the bare name in lower case, such as example.org", clip(i.TrustDomain))

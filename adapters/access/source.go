@@ -72,7 +72,10 @@ func (s *source) open(o Options) (err error) {
 	if err != nil {
 		return fmt.Errorf("the keys of bearer tokens: %w", err)
 	}
-	return nil
+	if s.IssuerFromToken {
+		s.Issuer.Issuer, err = s.ownIssuer()
+	}
+	return err
 }
 
 func (s *source) readKeys() (*jwks.Set, error) {
@@ -102,6 +105,9 @@ func (s *source) credentials() (*x509.CertPool, string) {
 
 func (s *source) problems() []trust.Problem {
 	all := trust.Report(trust.FileRefused, s.setting(), cmp.Or(refusalOf(s.caFile), refusalOf(s.keyFile), refusalOf(s.fetchCA), refusalOf(s.fetchToken)))
+	if s.IssuerFromToken {
+		all = append(all, s.ownIssuerProblems()...)
+	}
 	if s.remote != nil {
 		all = append(all, s.remote.Problems(s.setting())...)
 	}

@@ -168,6 +168,7 @@ var descriptions = map[string]description{
 	"access.issuers[].audience":          {meaning: "A value that a token's `aud` claim must contain.", preset: "`clusterId`"},
 	"access.issuers[].jwks":              {meaning: "A file or `https` URL with the issuer's public keys, or with a SPIFFE bundle.", preset: "OIDC discovery at `issuer`"},
 	"access.issuers[].jwksCa":            {meaning: "The CA to trust for that URL.", preset: "the system's CAs"},
+	"access.issuers[].issuerFromToken":   {meaning: "Instead of `issuer`, trust the `iss` claim of the token in `jwksTokenFile`, such as the pod's own. Needs `jwks`. If a renewed token has another issuer, `status` asks for a reload."},
 	"access.issuers[].jwksTokenFile":     {meaning: "A file with a bearer token to send to that URL, as a Kubernetes API server requires."},
 	"access.issuers[].groupsClaim":       {meaning: "The claim that lists a token's groups, or a path such as `realm_access.roles`.", preset: "`groups`"},
 	"access.issuers[].trustDomain":       {meaning: "Accepts only JWT-SVIDs of this SPIFFE trust domain, and makes `issuer` optional."},
