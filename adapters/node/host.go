@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/health"
 )
 
 func (n *Node) hostOptions(boot log.Boot) host.Options {
@@ -42,7 +43,7 @@ func (n *Node) hostOptions(boot log.Boot) host.Options {
 	}
 	if c.Enabled {
 		o.Member = &lease.MemberConfig{
-			MemberID: c.NodeID, Process: c.NodeID, Labels: n.exit.labels(c.Labels), Weight: c.Weight, TTL: c.LeaseDuration,
+			MemberID: c.NodeID, Process: c.NodeID, Labels: health.WithMachine(n.exit.labels(c.Labels), n.machineName), Weight: c.Weight, TTL: c.LeaseDuration,
 			RenewalLead: c.RenewalLeadTime, Backoff: c.ElectionBackoff, Epsilon: c.ClockDrift,
 			// Only one whose end the lock on the data directory proves.
 			Replaces: core.SessionID(n.log.LastSession()),

@@ -47,9 +47,10 @@ type Node struct {
 	httpListener, grpcListener, peerListener *transport.Dual
 	unregisterMetrics                        func() // nil without a registerer
 
-	exit     exitWatch
-	wasReady bool                // since the start
-	sessions chan core.SessionID // to be saved for the next start
+	machineName string // may be empty
+	exit        exitWatch
+	wasReady    bool                // since the start
+	sessions    chan core.SessionID // to be saved for the next start
 
 	reloading sync.Mutex
 	active    atomic.Pointer[config.Config] // config with the reloaded settings
@@ -75,6 +76,7 @@ func newNode(c *config.Config, env nodeenv.Options) *Node {
 // open creates the parts of the node and binds its ports. After an error, the caller must call release.
 func (n *Node) open(ctx context.Context) error {
 	for _, step := range []func() error{
+		n.readMachineName,
 		n.loadCertificates,
 		func() error { return n.openReplica(ctx) },
 		n.openFront,

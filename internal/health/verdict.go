@@ -33,7 +33,8 @@ type Verdict struct {
 	Sets []Set `json:"sets,omitempty"`
 	// Troubles lists causes before their consequences.
 	Troubles []Trouble `json:"troubles"`
-	// Notes say what could not be checked, and what operators have changed for the time being. They are not faults of the cluster.
+	// Notes say what could not be checked, what operators have changed for the time being, and where voters share a machine.
+	// They are not faults of the cluster.
 	Notes []string `json:"notes"`
 	// Load has one line for each node that has recently had renewals or bulk work.
 	Load []string `json:"load,omitempty"`
@@ -125,6 +126,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		}
 		v.Nodes = append(v.Nodes, n)
 	}
+	v.noteSharedMachine(best)
 	a.judgeTrust(v, views)
 	if !a.OnlyNodes {
 		v.judgeLimits(views)

@@ -1837,7 +1837,10 @@ type Node struct {
 	// The last log index that the node is known to have. Only the registrar reports it.
 	Match *uint64 `protobuf:"varint,8,opt,name=match,proto3,oneof" json:"match,omitempty"`
 	// True if the node answered the registrar recently. Absent if the answering node does not know.
-	Reachable     *bool `protobuf:"varint,9,opt,name=reachable,proto3,oneof" json:"reachable,omitempty"`
+	Reachable *bool `protobuf:"varint,9,opt,name=reachable,proto3,oneof" json:"reachable,omitempty"`
+	// The machine that the node runs on, from its environment variable LEADERD_MACHINE. Empty if that is not set, if the node is
+	// down, and before 1.0. Only ReadStatus reports it.
+	Machine       string `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1933,6 +1936,13 @@ func (x *Node) GetReachable() bool {
 		return *x.Reachable
 	}
 	return false
+}
+
+func (x *Node) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
 }
 
 // NewNode describes a node to add.
@@ -2850,7 +2860,7 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x125\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1f.omnirelay.mesh.control.v1.NodeR\x05nodes\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x14\n" +
-	"\x05store\x18\x04 \x01(\tR\x05store\"\xa9\x02\n" +
+	"\x05store\x18\x04 \x01(\tR\x05store\"\xc3\x02\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x1c\n" +
@@ -2860,7 +2870,9 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\fgrpc_address\x18\x06 \x01(\tR\vgrpcAddress\x12\x1a\n" +
 	"\breplaces\x18\a \x01(\tR\breplaces\x12\x19\n" +
 	"\x05match\x18\b \x01(\x04H\x00R\x05match\x88\x01\x01\x12!\n" +
-	"\treachable\x18\t \x01(\bH\x01R\treachable\x88\x01\x01B\b\n" +
+	"\treachable\x18\t \x01(\bH\x01R\treachable\x88\x01\x01\x12\x18\n" +
+	"\amachine\x18\n" +
+	" \x01(\tR\amachineB\b\n" +
 	"\x06_matchB\f\n" +
 	"\n" +
 	"_reachable\"\x86\x01\n" +
