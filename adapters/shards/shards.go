@@ -45,6 +45,7 @@ type Set struct {
 	end    context.CancelCauseFunc // ends the table
 	filled atomic.Bool             // Table has waited once
 	gate   route.Gate
+	ready  readiness
 	// unlabelled means that the shards were found complete but without labelCount, as the nodes' configuration declares them.
 	unlabelled atomic.Bool
 	adopts     atomic.Bool     // at least one shard was found without labelCount
@@ -167,17 +168,15 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 
 func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
 	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true}}
-	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
+	s.ready.update(func() { s.ready.runs++ })
+	defer s.ready.update(func() { s.ready.runs-- })
+	return s.client.RunAndDrain(shardset.WithOnPrepare(ctx, s.onPrepare), all, within, func(ctx context.Context, t client.Token) error {
 		shard, ok := s.shardOf(t)
 		if !ok {
 			return s.holdStray(ctx, t)
 		}
-		if on.Gained != nil {
-			s.opening[shard].Store(true)
-			if err := on.Gained(ctx, shard, t); err != nil {
-				return err
-			}
-			s.opening[shard].Store(false)
+		if err := s.gain(ctx, on, shard, t); err != nil {
+			return err
 		}
 		if on.Lost != nil {
 			defer func() {

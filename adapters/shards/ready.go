@@ -1,0 +1,102 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/shardset"
+)
+
+// ReadyHandler answers a readiness probe, so that a release that cannot open shards stops its own rollout. Serve it outside
+// [Set.Handler]. It does not authenticate callers, and makes no call to the registry.
+//
+// It answers 503 with the reason until [Set.Run] campaigns. Then, until a shard has opened, it answers 503 while
+// [Callbacks.Gained] or [client.Options.Prepare] runs for a shard of the set, or if the last such call has failed or timed out. A
+// call that a handover, a shutdown or a lost lease has cancelled does not count. Once a shard has opened, it always answers 200.
+//
+// A worker that has been given no shard is ready, so the rollout must allow time for a first one, as with Kubernetes'
+// minReadySeconds.
+func (s *Set) ReadyHandler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if why := s.ready.obstacle(s.client.Stats().Renewals > 0); why != "" {
+			http.Error(w, fmt.Sprintf("no shard of %s has opened: %s", s.name, why), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ready")
+	})
+}
+
+// readiness follows a worker until it has opened a shard.
+type readiness struct {
+	mu      sync.Mutex
+	runs    int    // calls of the client's Run
+	loads   int    // running calls of Gained and Prepare
+	failure string // of the last call that was not cancelled
+	opened  bool
+}
+
+func (r *readiness) update(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+// obstacle returns why the worker is not ready, or "". admitted says that the registry has ever given the process a lease.
+func (r *readiness) obstacle(admitted bool) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.opened:
+		return ""
+	case r.runs == 0 || !admitted:
+		return "the worker is not campaigning"
+	case r.failure == "" && r.loads > 0:
+		return "Gained or Prepare is still running"
+	}
+	return r.failure
+}
+
+// load notes the start of a callback, and returns the function that notes its end.
+func (r *readiness) load(callback, scope string) func(shardset.Outcome) {
+	r.update(func() { r.loads++ })
+	return func(outcome shardset.Outcome) {
+		r.update(func() {
+			switch r.loads--; outcome {
+			case shardset.Succeeded:
+				r.failure, r.opened = "", r.opened || callback == "Gained"
+			case shardset.Failed:
+				r.failure = fmt.Sprintf("%s failed or timed out for %s; see the worker's log", callback, scope)
+			case shardset.Cancelled:
+			}
+		})
+	}
+}
+
+// onPrepare is a [shardset.OnPrepare].
+func (s *Set) onPrepare(t client.Token) func(shardset.Outcome) {
+	if _, ok := s.shardOf(t); !ok {
+		return func(shardset.Outcome) {}
+	}
+	return s.ready.load("Prepare", t.Scope)
+}
+
+// gain calls Gained. If ctx has ended by then, only its cause counts for readiness, because a Gained that hangs may return nil.
+func (s *Set) gain(ctx context.Context, on Callbacks, shard int, t client.Token) (err error) {
+	outcome, ended := shardset.Failed, s.ready.load("Gained", t.Scope)
+	defer func() { ended(outcome) }()
+	if on.Gained != nil {
+		s.opening[shard].Store(true)
+		err = on.Gained(ctx, shard, t)
+		s.opening[shard].Store(err != nil)
+	}
+	if ctx.Err() == nil && err == nil {
+		outcome = shardset.Succeeded
+	} else if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, client.ErrOpenTimeout) && !errors.Is(cause, client.ErrNoProgress) {
+		outcome = shardset.Cancelled
+	}
+	return err
+}
