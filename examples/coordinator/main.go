@@ -93,6 +93,7 @@ func worker(ctx context.Context) {
 	fenced := &http.Client{Transport: client.StampRequests(nil)}
 	mux := http.NewServeMux()
 	mux.Handle("GET /load", orders.LoadHandler())
+	mux.Handle("GET /readyz", orders.ReadyHandler())
 	mux.Handle("POST /", orders.Handler(customer, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		orders.AddLoad(customer(r), 1)
 		t, _ := client.TokenOf(r.Context())
