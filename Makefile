@@ -15,6 +15,7 @@ EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
+IMAGE ?=
 FROM =
 SKIP_SWARM =
 RACED_SEEDS = 0..2
@@ -66,6 +67,12 @@ build: ## Build leaderd, omnirelay and simrun into bin/
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
 	ci/build-simrun $(PLANT)
 
+.PHONY: image example-image
+image: ## Build the container image IMAGE with Docker, Podman or Buildah; ENGINE chooses one
+	deploy/build-image leaderd '$(IMAGE)'
+example-image: ## The same for the application in deploy/example
+	deploy/build-image example '$(IMAGE)'
+
 .PHONY: run
 run: ## Build leaderd and omnirelay, and run a three-node cluster on this machine; Ctrl-C stops it
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
@@ -113,6 +120,10 @@ test-stores: ## Run the tests that need real stores, network namespaces or a bro
 .PHONY: test-image
 test-image: ## Build the container image with both of Docker's builders, and run a node in it; needs a Docker engine
 	go test $(TEST_FLAGS) -tags image -run '^TestImage$$' ./tests/cluster
+
+.PHONY: test-kubelets
+test-kubelets: ## Install the chart and the example under real kubelets, and maintain them under traffic; as root, after ci/setup
+	go test $(TEST_FLAGS) -tags kubelets -v -parallel 4 -timeout 25m ./tests/kubelets
 
 .PHONY: compat
 compat: ## Check that programs and stored data of earlier releases still work; after ci/setup

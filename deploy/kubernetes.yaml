@@ -1,4 +1,4 @@
-# Three nodes with one volume each. Create the secret leaderd-tls first. See docs/operate/deploy.md.
+# Three nodes with one volume each. Create the secret leaderd-tls first. See docs/operate/helm-certificates.md#without-helm.
 apiVersion: v1
 kind: Service
 metadata: {name: leaderd, labels: {app: leaderd}}
@@ -62,6 +62,7 @@ spec:
           args: [serve, --config, /etc/leaderd/nodes/$(POD).yaml]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: LEADERD_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: MESH_LEADERSHIP__CLUSTERID, value: production}
             - {name: MESH_LEADERSHIP__DATADIR, value: /var/lib/leaderd/data}
             - {name: MESH_LEADERSHIP__LISTENERS, value: '{http: "0.0.0.0:7411", grpc: "0.0.0.0:7412", peer: "0.0.0.0:7413"}'}
@@ -71,7 +72,8 @@ spec:
           ports: [{name: http, containerPort: 7411}, {name: grpc, containerPort: 7412}, {name: peer, containerPort: 7413}]
           startupProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 60}
           livenessProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTPS}, periodSeconds: 5}
+          # Members may cache the pod's old address for 30 s. Evictions ignore minReadySeconds, so only this delay keeps the next pod running.
+          readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTPS}, initialDelaySeconds: 35, periodSeconds: 5}
           resources: {requests: {cpu: 500m, memory: 512Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:

@@ -1,5 +1,6 @@
 # An application with a witness, which reports its crash so that the successor need not wait for the lease.
-# See docs/build/failover.md. Replace the images, the node addresses and the name of the secret.
+# See docs/build/failover.md. Replace the images, the node addresses and the name of the secret. deploy/example does the same
+# with a service account instead of a secret.
 # It needs Kubernetes 1.29 or later, where an init container can be a sidecar.
 apiVersion: apps/v1
 kind: Deployment
@@ -14,6 +15,7 @@ spec:
       labels: {app: worker}
     spec:
       shareProcessNamespace: true # needed before Linux 6.5; remove it if the application is omnirelay run
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       initContainers:
         - name: witness
           restartPolicy: Always # a sidecar: it starts before the application and stops after it
@@ -33,6 +35,9 @@ spec:
       containers:
         - name: worker
           image: worker
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: witness, mountPath: /run/omnirelay}
       volumes:

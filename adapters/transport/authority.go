@@ -88,12 +88,17 @@ func LoadAuthority(certPath, keyPath string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := authorityOf(Pair{Cert: certPEM, Key: keyPEM})
+	return ParseAuthority(Pair{Cert: certPEM, Key: keyPEM}, certPath, keyPath)
+}
+
+// ParseAuthority is like [LoadAuthority] for a CA that is not stored in files. Its errors use the two names.
+func ParseAuthority(pair Pair, certName, keyName string) (*Authority, error) {
+	a, err := authorityOf(pair)
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s: %w", certPath, keyPath, err)
+		return nil, fmt.Errorf("%s and %s: %w", certName, keyName, err)
 	}
 	if !a.cert.IsCA || len(a.cert.URIs) != 1 || a.cert.URIs[0].Scheme != "spiffe" {
-		return nil, fmt.Errorf("%s: is not a certificate authority of a cluster", certPath)
+		return nil, fmt.Errorf("%s: is not a certificate authority of a cluster", certName)
 	}
 	return a, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/tool/kubecerts"
 	"github.com/omnirelay/leadership/internal/tool/provision"
 )
 
@@ -53,7 +54,27 @@ certificate's SPIFFE id, or its subject if it has none.`,
 	issue.Flags().StringArrayVar(&c.Hosts, "host", nil, "for a node: a host name or IP address that it is reached at; may be repeated")
 	issue.Flags().StringVar(&c.Name, "name", "", "for a client: the name to show in logs and the audit trail")
 	issue.Flags().StringVar(&c.Out, "out", "", "name of the files, without .pem (default KIND-NAME)")
-	return newGroup("cert", "Create a certificate authority and issue certificates", ca, issue, show, newGroup("key", "Renew certificates and their keys", rotate))
+	return newGroup("cert", "Create a certificate authority and issue certificates", ca, issue, show, newSyncCommand(),
+		newGroup("key", "Renew certificates and their keys", rotate))
+}
+
+func newSyncCommand() *cobra.Command {
+	return newLeaf("sync PLAN.json", "Issue and renew the certificates of a Helm release",
+		`The Helm chart runs this command as a job, with the pod's service account and a plan that the chart writes.
+It creates the CA if the release has no certificates yet, and never replaces it. It issues the certificates that are
+missing or have less than half of their lifetime left, and gives workloads the cluster file and the CA's certificate.
+See docs/operate/helm.md#certificates.`,
+		"  omnirelay cert sync /etc/omnirelay/plan.json", func(cmd *cobra.Command, args []string) error {
+			plan, err := kubecerts.ReadPlan(args[0])
+			if err != nil {
+				return err
+			}
+			api, err := kubecerts.InCluster()
+			if err != nil {
+				return err
+			}
+			return kubecerts.Sync(cmd.Context(), api, plan, cmd.OutOrStdout())
+		})
 }
 
 func showCertificates(cmd *cobra.Command, args []string) error {

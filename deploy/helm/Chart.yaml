@@ -2,4 +2,4 @@ apiVersion: v2
 name: leaderd
 description: A leader election service with fencing tokens
 type: application
-version: 0.2.0
+version: 0.3.0

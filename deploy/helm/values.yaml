@@ -1,13 +1,15 @@
-# docs/operate/helm.md has the recipes for upgrades, scaling and restores.
+# Install with -f deploy/helm/recommended.yaml. docs/operate/helm.md has the recipes for upgrades, scaling and restores.
 
-# The image built from deploy/Containerfile. Required.
+# The image from make image. Required.
 image: ""
 imagePullSecrets: []
 
-# The cluster's name, as passed to omnirelay init.
+# The cluster's name, which is part of every certificate.
 clusterId: production
 # The number of nodes. On a running cluster, change it only while you add or remove a node.
 replicas: 3
+# Never schedules two nodes on one machine, so it needs a machine for each. Otherwise the pods only prefer separate machines.
+spread: false
 # Member ids. Each may lead the scopes ID/*. A change restarts no pod.
 members: []
 # The name of a sharded service. It adds two members: NAME-coordinator may lead global-control and assign the shards shard/NAME/*, and
@@ -19,12 +21,15 @@ globalControl: ""
 
 # Lets pods authenticate with their service accounts; see docs/operate/mesh.md. Turning it on or off restarts the pods.
 serviceAccountTokens:
-  # The issuer that `kubectl get --raw /.well-known/openid-configuration` prints.
+  # Each node takes the issuer from its own service account's token.
+  issuerFromToken: false
+  # Or the issuer that `kubectl get --raw /.well-known/openid-configuration` prints. It takes precedence.
   issuer: ""
   # Where the nodes fetch the public keys, with their own service account's token.
   apiServer: https://kubernetes.default.svc
 # Service accounts that may lead, such as {namespace: shop, serviceAccount: billing, scopes: ["billing/*"]}. Each is the member
-# NAMESPACE.ACCOUNT. A change restarts no pod.
+# NAMESPACE.ACCOUNT. With configMap: NAME, a job writes the cluster file and the CA's certificate to that config map in the entry's
+# namespace, which must exist. A change restarts no pod.
 workloads: []
 # Set this if the pods get Istio's or Linkerd's sidecar. It turns off HTTP/3, which would bypass the sidecar, and marks the ports as
 # opaque for Linkerd.
@@ -49,13 +54,18 @@ podTemplate: {}
 # Runs the pods as user 65532, with that fsGroup. Turn it off where the platform assigns both, as OpenShift does.
 fixedUser: true
 
-# A ServiceMonitor for the Prometheus Operator. It uses the secret RELEASE-monitor, which you must create unless you use cert-manager.
+# A ServiceMonitor for the Prometheus Operator. It uses the secret RELEASE-monitor, which the job or cert-manager creates.
 serviceMonitor:
   enabled: false
   # The labels by which your Prometheus selects monitors.
   labels: {}
   # The alerts need at most 1m.
   interval: 15s
+# A PrometheusRule with the alerts. They cover all clusters, so enable it in one release only.
+prometheusRule:
+  enabled: false
+  # The labels by which your Prometheus selects rules. Default: serviceMonitor.labels.
+  labels: {}
 
 serviceAccount:
   # Whether the chart creates the service account.
@@ -71,7 +81,15 @@ updateStrategy: RollingUpdate
 # serve runs the nodes. stopped runs no pods. maintenance runs the pods without nodes, for commands such as leaderd restore.
 mode: serve
 
-# Without cert-manager: the secret that holds ca.pem, and POD.pem and POD-key.pem for every pod. Default: RELEASE-tls.
+# A job creates a CA, and issues and renews the certificates of the nodes, the members and Prometheus. kubectl exec in a node's pod then
+# grants administration.
+certificates:
+  enabled: false
+  # In minutes, hours or days; at least 6m. The job renews a certificate when half of it has passed.
+  lifetime: 30d
+
+# For certificates that you issue yourself: the secret that holds ca.pem, and POD.pem and POD-key.pem for every pod.
+# Default: RELEASE-tls.
 tlsSecret: ""
 
 # To have cert-manager issue and renew the certificates of nodes and members, set one of these.

@@ -19,7 +19,8 @@ import (
 // The files of deploy/ make a cluster as docs/operate/deploy.md says, for each way to run them. Only names and paths are of this machine.
 func TestDeployed(t *testing.T) {
 	t.Parallel()
-	page, compose, kubernetes := contents(t, "docs/operate/deploy.md"), contents(t, "deploy/compose.yaml"), contents(t, "deploy/kubernetes.yaml")
+	page := contents(t, "docs/operate/deploy.md") + contents(t, "docs/operate/helm-certificates.md") + recipesWithLocalProgram(t)
+	compose, kubernetes := contents(t, "deploy/compose.yaml"), contents(t, "deploy/kubernetes.yaml")
 	for _, way := range []struct {
 		name, clusterFile string
 		config            func(i int) string // nil: the file from omnirelay init
@@ -96,11 +97,16 @@ func TestDeployed(t *testing.T) {
 				t.Fatalf("a node that has lost its log ended with %d, %v", code, err)
 			}
 			kubernetes = strings.ReplaceAll(kubernetes, "{id: leaderd-1,", "{id: leaderd-1b,")
-			d.run(strings.ReplaceAll(command(t, page, "./omnirelay cert issue node leaderd-1b"), ".default.svc", ""))
+			d.run("domain=leaderd\n" + block(t, page, "pod=leaderd-1 "))
 			start(1, regexp.MustCompile("becomes `(.*)`").FindStringSubmatch(page)[1])
 			d.replaceNode(page)
 		})
 	}
+}
+
+// recipesWithLocalProgram returns docs/operate/helm.md as it applies to a release whose pods have no administrator's certificate.
+func recipesWithLocalProgram(t *testing.T) string {
+	return strings.ReplaceAll(contents(t, "docs/operate/helm.md"), "kubectl exec leaderd-0 -- /omnirelay", "./omnirelay")
 }
 
 // deployment is a directory in which the commands of docs/operate/deploy.md run, with three nodes on loopback.
@@ -135,7 +141,6 @@ func (d *deployment) local(i int, text string) string {
 		pairs = append(pairs, fmt.Sprintf("0.0.0.0:%d", port), at(i, port))
 		for other := range 3 {
 			pairs = append(pairs, fmt.Sprintf("leaderd-%d.leaderd:%d", other, port), at(other, port),
-				fmt.Sprintf("leaderd-%d.leaderd.default.svc:%d", other, port), at(other, port),
 				fmt.Sprintf("127.0.0.1:%d", port+10*other), at(other, port))
 		}
 	}
@@ -182,7 +187,8 @@ func (d *deployment) elect(page, clusterFile string) {
 
 func (d *deployment) replaceNode(page string) {
 	d.t.Helper()
-	d.run("export OMNIRELAY_CLUSTER=cluster.json; timeout 300 " + d.local(1, command(d.t, page, "./omnirelay mesh nodes replace")))
+	replace := strings.ReplaceAll(command(d.t, page, "./omnirelay mesh nodes replace"), "$host", "leaderd-1.leaderd")
+	d.run("export OMNIRELAY_CLUSTER=cluster.json; timeout 300 " + d.local(1, replace))
 	d.awaitHealth()
 }
 

@@ -28,20 +28,20 @@ const rulesFile = "docs/observability/prometheus/rules.yml"
 func testManagedKubernetes(d *kubeDeployment) {
 	write(d.t, filepath.Join(d.dir, "pod.yaml"), d.recipe(d.recipes, "Customize the pods")[0])
 	d.run("kubectl create priorityclass critical --value 1000")
-	d.install("Kubernetes", "--values pod.yaml --set fixedUser=false")
+	d.install(ownCertificates, "--values pod.yaml --set fixedUser=false")
 	got := d.run("kubectl get pod leaderd-0 -o 'jsonpath={.metadata.labels.team} {.spec.priority} {..maxSkew} {..runAsGroup} [{..runAsUser}{..fsGroup}]'")
 	if want := "platform 1000 1 3000 []"; got != want {
 		d.t.Errorf("the pod has %q, want %q", got, want)
 	}
-	before, monitor := d.revision(), d.recipe(d.recipes, "Prometheus Operator")
-	d.run("mkdir -p " + filepath.Dir(rulesFile))
-	write(d.t, filepath.Join(d.dir, rulesFile), contents(d.t, rulesFile))
-	d.follow(monitor...)
+	before, monitor := d.revision(), d.recipe(d.deploy, "Issue more")[2]
+	d.follow(monitor, d.recipe(d.recipes, "Prometheus Operator")[0])
+	d.run("kubectl get prometheusrules --selector release=prometheus | grep leaderd")
 	d.run("kubectl get prometheusrule leaderd -o 'jsonpath={.spec}' > rules.json; grep -qF '$labels' rules.json; promtool check rules rules.json")
 	d.scrape("leaderd-0")
 
 	d.run("cp -r tls old")
-	d.follow(d.recipe(d.recipes, "Renew certificates")[0], monitor[1])
+	_, updateMonitor, _ := strings.Cut(monitor, "\n")
+	d.follow(append(d.recipe(d.deploy, "Renew them"), updateMonitor)...)
 	if kept := d.run("for file in $(ls tls); do if cmp -s old/$file tls/$file; then echo $file; fi; done | LC_ALL=C sort | xargs"); kept != "ca-key.pem ca.pem\n" {
 		d.t.Errorf("the renewal has kept %q, want only the CA", kept)
 	}
@@ -122,11 +122,28 @@ func TestTheChartMergesPodTemplate(t *testing.T) {
 		{"", "containers: [{name: leaderd, securityContext: {readOnlyRootFilesystem: false}}]", "[ALL]},readOnlyRootFilesystem:false", "Filesystem:true"},
 		{"", "containers: [{name: proxy, image: b}]", "},{image:b,name:proxy}]", "ServiceMonitor"},
 		{"", "affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: []}}", "Execution:[]", "topologyKey"},
+		{"spread: true", "topologySpreadConstraints: [{topologyKey: zone}]", "DoNotSchedule},{topologyKey:zone}]", "CronJob"},
 		{"witness: true", tuned, "}],workingDir:/w", "periodSeconds:5"},
 		{"witness: true\nmode: maintenance", tuned, "initContainers:[]", "Probe"},
 	} {
 		if got := renderCompact(t, c.values+"\npodTemplate: {spec: {"+c.spec+"}}"); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+// Argo CD renders an old release like a new one, so the defaults must not change its secrets, scheduling or permissions.
+func TestOnlyTheRecommendedValuesAddTheJobAndSpreading(t *testing.T) {
+	t.Parallel()
+	plain, recommended := renderCompact(t, "members: [a]"), renderCompact(t, contents(t, "deploy/helm/recommended.yaml"))
+	for _, text := range []string{"kind:Job", "kind:CronJob", "kind:Role", "kind:ServiceAccount", "kind:Pod,", "DoNotSchedule", "admin.pem", "serviceAccountToken:"} {
+		if strings.Contains(plain, text) || !strings.Contains(recommended, text) {
+			t.Errorf("%s must appear only with recommended.yaml", text)
+		}
+	}
+	for _, text := range []string{"fieldPath:spec.nodeName", "initialDelaySeconds:35"} {
+		if !strings.Contains(plain, text) || !strings.Contains(strings.ReplaceAll(contents(t, "deploy/kubernetes.yaml"), " ", ""), text) {
+			t.Errorf("the chart or the manifest lacks %s", text)
 		}
 	}
 }

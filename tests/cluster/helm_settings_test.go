@@ -45,7 +45,13 @@ access: {issuers: [{name: a, issuer: "https://b/.well-known/openid-configuration
 access: {issuers: [{name: a, issuer: "https://b/c/", jwksCa: d}, {name: b, trustDomain: c.d, jwks: e}]}
 access: {issuers: [{name: a, issuer: b, jwks: "http://c"}]}
 access: {issuers: [{name: a, trustDomain: "spiffe://b", jwks: c}]}
-access: {issuers: [{name: a, jwks: c}]}`
+access: {issuers: [{name: a, jwks: c}]}
+access: {issuers: [{name: a, issuerFromToken: true, jwks: "https://b/c", jwksTokenFile: d}]}
+access: {issuers: [{name: a, issuerFromToken: true, jwks: "https://b/c", jwksTokenFile: d, issuer: e}]}
+access: {issuers: [{name: a, issuerFromToken: true, jwks: "https://b/c"}]}
+access: {issuers: [{name: a, issuerFromToken: true, jwks: b, jwksTokenFile: d}]}
+access: {issuers: [{name: a, issuerFromToken: true, jwksTokenFile: d}]}
+access: {issuers: [{name: a, issuerFromToken: true, ca: b}]}`
 
 // chartGrants has one entry of access.grants in each line.
 const chartGrants = `from: kubernetes, match: "sub:repo:acme/*:ref:*", roles: [mesh.member], member: "ci.*"

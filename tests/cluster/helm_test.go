@@ -14,39 +14,38 @@ import (
 )
 
 const (
-	initForChart    = "./omnirelay init production leaderd-0.leaderd.test-"
-	initForManifest = "./omnirelay init production leaderd-0.leaderd "
+	ownCertificates = "Your own certificates"
 	helmSet         = "helm upgrade leaderd deploy/helm --reuse-values --set "
 	lastToFirst     = "leaderd-2, leaderd-1, leaderd-0"
 )
 
-// The recipes of docs/operate/deploy.md and docs/operate/helm.md run as printed, against a real API server, its real controllers and
-// real nodes. The test does the work of the kubelet and of cert-manager.
+// The recipes of docs/operate/helm-certificates.md and docs/operate/helm.md run as printed, against a real API server, its real
+// controllers and real nodes. The test does the work of the kubelet and of cert-manager. tests/kubelets covers the chart's job.
 func TestHelmChart(t *testing.T) {
 	t.Parallel()
 	api := startKubernetes(t)
 	t.Run("former release to OnDelete", func(t *testing.T) { testFormerReleaseToOnDelete(t, api) })
 	for _, scenario := range []struct {
-		name, init string
-		run        func(*kubeDeployment)
+		name, domain string
+		run          func(*kubeDeployment)
 	}{
-		{"upgrades", initForChart, testUpgrades},
-		{"scaling", initForChart, testScaling},
-		{"cert-manager", initForChart, testCertManager},
-		{"external store", initForChart, testExternalStore},
-		{"service accounts", initForChart, testServiceAccounts},
-		{"managed", initForChart, testManagedKubernetes},
-		{"without Helm", initForManifest, testManifest},
-		{"worker", initForChart, testWorkerDeployment},
+		{"upgrades", "", testUpgrades},
+		{"scaling", "", testScaling},
+		{"cert-manager", "", testCertManager},
+		{"external store", "", testExternalStore},
+		{"service accounts", "", testServiceAccounts},
+		{"managed", "", testManagedKubernetes},
+		{"without Helm", "domain=leaderd", testManifest},
+		{"worker", "", testWorkerDeployment},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
-			scenario.run(newKubeDeployment(t, api, scenario.init))
+			scenario.run(newKubeDeployment(t, api, scenario.domain))
 		})
 	}
 }
 
-// install runs the commands under a heading of docs/operate/deploy.md, with further flags for Helm.
+// install runs the commands under a heading of docs/operate/helm-certificates.md, with further flags for Helm.
 func (d *kubeDeployment) install(heading, flags string) {
 	d.t.Helper()
 	commands := d.recipe(d.deploy, heading)[0]
@@ -113,9 +112,9 @@ func checkGlobalControl(d *deployment) {
 func testUpgrades(d *kubeDeployment) {
 	d.unpackFormerRelease()
 	d.run("mv deploy current; mv former/deploy deploy")
-	d.install("Kubernetes", "--set witness=true")
+	d.install(ownCertificates, "--set witness=true")
 	d.run("rm -r deploy; mv current deploy")
-	upgrade := d.recipe(d.recipes, "Operating on Kubernetes")[0]
+	upgrade := d.recipe(d.recipes, "Upgrades")[0]
 	d.kubelet.crash("leaderd-0")
 	d.awaitReady(2)
 	d.refused(upgrade, "would stop leaderd-1 while leaderd-0 is not ready")
@@ -150,12 +149,11 @@ func (d *kubeDeployment) checkWitness(pod string) {
 
 func (d *kubeDeployment) checkNewMember() {
 	d.t.Helper()
-	d.run(regexp.MustCompile("`(./omnirelay cert issue member .*?)`").FindStringSubmatch(d.recipes)[1] +
-		"\nsed 's/billing/member-search/g' cluster.json > search.json")
+	d.run(command(d.t, d.deploy, "./omnirelay cert issue member") + "sed 's/billing/member-search/g' cluster.json > search.json")
 	campaign := "./omnirelay mesh run --cluster search.json --scope search/test --timeout 1m -- true"
 	d.refused(campaign, "grant")
 	before := d.revision()
-	d.follow(d.recipe(d.recipes, "Add a member")...)
+	d.follow(command(d.t, d.recipe(d.deploy, "Issue more")[1], "helm upgrade"))
 	d.await(campaign)
 	d.run(helmSet + "settings.access.anonymousRead=true")
 	if d.revision() != before {
@@ -164,15 +162,16 @@ func (d *kubeDeployment) checkNewMember() {
 }
 
 func testScaling(d *kubeDeployment) {
-	d.install("Kubernetes", "")
+	d.install(ownCertificates, "")
 	d.checkSidecarAddresses()
 	before := d.revision()
 	d.refused(helmSet+"replicas=5", "pass --set pods.leaderd-3.join=true")
+	d.issueForNewPods("leaderd-3", "leaderd-4")
 	d.follow(d.recipe(d.recipes, "Add nodes")...)
 	d.wantVoters("leaderd-0 leaderd-1 leaderd-2 leaderd-3 leaderd-4")
 	d.awaitBudget(5, 1)
 
-	shrink := command(d.t, d.recipes, "helm upgrade leaderd deploy/helm --reset-then-reuse-values")
+	shrink := command(d.t, d.recipe(d.recipes, "Remove nodes")[1], "helm upgrade")
 	d.refused(shrink, "leaderd-3, which is ready and may still be a voter")
 	d.run("kubectl scale statefulset leaderd --replicas 3")
 	d.awaitBudget(3, 0)
@@ -188,6 +187,15 @@ func testScaling(d *kubeDeployment) {
 		d.t.Error("scaling restarts the pods")
 	}
 	d.elect()
+}
+
+// issueForNewPods issues the certificates of new nodes, and updates the secret.
+func (d *kubeDeployment) issueForNewPods(pods ...string) {
+	d.t.Helper()
+	for _, pod := range pods {
+		d.follow("pod="+pod+" id="+pod, command(d.t, d.deploy, "./omnirelay cert issue node"))
+	}
+	d.follow(d.recipe(d.deploy, "Renew them")[1])
 }
 
 // checkSidecarAddresses checks that each node's certificate has the name under which deploy/witness-sidecar.yaml dials it.
@@ -221,8 +229,8 @@ func testCertManager(d *kubeDeployment) {
 
 	before := d.revision()
 	d.checkWitness("leaderd-1")
-	d.follow(d.recipe(d.deploy, "Replace a lost volume")[1])
-	d.follow(d.recipe(d.recipes, "Add nodes")[1])
+	d.follow(d.recipe(d.recipes, "Replace a lost volume")...)
+	d.follow(d.recipe(d.recipes, "Add nodes")...)
 	d.wantVoters("leaderd-0 leaderd-1b leaderd-2 leaderd-3 leaderd-4")
 	if d.revision() != before {
 		d.t.Error("replacing or adding a node restarts the others")
@@ -231,8 +239,7 @@ func testCertManager(d *kubeDeployment) {
 	// The backup knows neither the new nodes nor this token.
 	lost := d.elect()
 	restore := d.recipe(d.recipes, "Restore a backup")
-	restore[1] = strings.Replace(restore[1], "--reuse-values --set mode=maintenance",
-		"--reset-then-reuse-values --set mode=maintenance,replicas=3,pods.leaderd-3=null,pods.leaderd-4=null", 1)
+	restore[1] = strings.Replace(restore[1], "mode=maintenance", "mode=maintenance,replicas=3,pods.leaderd-3=null,pods.leaderd-4=null", 1)
 	d.follow(restore...)
 	d.wantVoters("leaderd-0 leaderd-1b leaderd-2")
 	d.run("./omnirelay mesh scopes list | grep billing/test")
@@ -243,9 +250,10 @@ func testCertManager(d *kubeDeployment) {
 
 // With an external store there are no voters, but the nodes must restart to learn of each other.
 func testExternalStore(d *kubeDeployment) {
-	d.install("Kubernetes", "--set globalControl=nodes "+
+	d.install(ownCertificates, "--set globalControl=nodes "+
 		"--set 'settings.registry.store=etcd,settings.registry.etcd.endpoints={http://"+d.kubelet.api.etcd+"}'")
-	d.follow(d.recipe(d.recipes, "Add nodes")[0], helmSet+"replicas=4 --wait")
+	d.issueForNewPods("leaderd-3")
+	d.run(helmSet + "replicas=4 --wait")
 	d.wantStops(lastToFirst)
 	d.await("./omnirelay mesh leaders transfer --scope global-control --to leaderd-3")
 	d.run(helmSet + "replicas=3 --wait")
@@ -273,7 +281,7 @@ func testManifest(d *kubeDeployment) {
 		"--set 'envFrom[0].secretRef.name=aws,podAnnotations.restarted=today,serviceAccount.name=store' > other.yaml\n" +
 		"grep -q secretRef other.yaml; grep -q restarted other.yaml; grep -q 'serviceAccountName: \"store\"' other.yaml\n" +
 		"kubectl create --dry-run=server --validate=strict --warnings-as-errors -f other.yaml\n" +
-		"kubectl create --dry-run=server --validate=strict -f deploy/witness-sidecar.yaml")
+		"kubectl create --dry-run=server --validate=strict --warnings-as-errors -f deploy/witness-sidecar.yaml")
 }
 
 func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
@@ -287,16 +295,21 @@ func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
 
 		"workloads[0].namespace=a,workloads[0].serviceAccount=b,workloads[0].scopes={c}": "needs serviceAccountTokens.issuer",
 
+		"serviceAccountTokens.issuer=a,workloads[0].namespace=default,workloads[0].serviceAccount=b,workloads[0].scopes={c},workloads[0].configMap=leaderd": "belongs to the chart",
+
 		`podTemplate.metadata.labels.app\.kubernetes\.io/name=a`: "selects the pods",
 
-		"podTemplate.affinity.a=b":     "affinity",
-		"serviceMonitor.interval=5m":   "interval",
-		"mode=restore":                 "mode",
-		"sharded=a,members={a-worker}": "remove it from members",
-		"globalControl=nobody":         "globalControl",
-		"witness=true":                 "from Kubernetes 1.29",
+		"podTemplate.affinity.a=b":                           "affinity",
+		"serviceMonitor.interval=5m":                         "interval",
+		"certificates.enabled=true,tlsSecret=a":              "set only one of",
+		"certificates.enabled=true,certificates.lifetime=5m": "at least 6m",
+		"certificates.lifetime=1y":                           "lifetime",
+		"mode=restore":                                       "mode",
+		"sharded=a,members={a-worker}":                       "remove it from members",
+		"globalControl=nobody":                               "globalControl",
+		"witness=true":                                       "from Kubernetes 1.29",
 	} {
-		out, err := exec.Command("helm", "template", "leaderd", "../../deploy/helm", "--kube-version", "v1.28.9-eks-1",
+		out, err := exec.Command("helm", "template", "leaderd", "../../deploy/helm", "--kube-version", "v1.28.9-eks-1", "--namespace", "default",
 			"--set", "image=a", "--set", values).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s; want %q", values, err, out, want)

@@ -45,13 +45,16 @@ func (k *kubelet) projectTokens(dir string, v kubeVolume, account string) error 
 func testServiceAccounts(d *kubeDeployment) {
 	api := d.kubelet.api
 	recipe := d.recipe(contents(d.t, "docs/operate/mesh.md"), "Kubernetes service accounts")
-	write(d.t, filepath.Join(d.dir, "workloads.yaml"), strings.Replace(recipe[0], "https://kubernetes.default.svc.cluster.local", tokenIssuer, 1))
+	write(d.t, filepath.Join(d.dir, "workloads.yaml"), recipe[0])
 	write(d.t, filepath.Join(d.dir, "pod.yaml"), recipe[2])
 	d.run("kubectl create configmap kube-root-ca.crt --from-file=ca.crt=" + api.ca + `
 		kubectl create namespace shop; kubectl -n shop create serviceaccount billing; kubectl -n shop create serviceaccount search`)
-	d.install("Kubernetes", "--set serviceMesh=true,serviceAccountTokens.issuer="+tokenIssuer+",serviceAccountTokens.apiServer="+api.url)
+	d.install(ownCertificates, "--set serviceMesh=true,serviceAccountTokens.issuerFromToken=true,serviceAccountTokens.apiServer="+api.url)
 	before := d.revision()
 	d.follow(recipe[1], helmSet+"settings.limits.sessionsPerMember=2000,settings.streams.max=9", "kubectl create --validate=strict -f pod.yaml; mkdir pod")
+	// No job runs here, so the test writes the config map.
+	d.run(`kubectl get configmap leaderd -o 'jsonpath={.data.workload\.json}' > workload.json
+		kubectl create configmap leadership --namespace shop --from-file=cluster.json=workload.json --from-file=tls/ca.pem`)
 	if d.revision() != before {
 		d.t.Error("a new workload or limit restarts the nodes")
 	}

@@ -94,7 +94,7 @@ func (a *kubeAPI) define(t *testing.T, group string, kinds ...string) {
 // createNamespace creates a namespace that enforces the restricted pod security standard.
 func (a *kubeAPI) createNamespace(t *testing.T, name string) {
 	t.Helper()
-	labels := object{"pod-security.kubernetes.io/enforce": "restricted"}
+	labels := object{"pod-security.kubernetes.io/enforce": "restricted", "pod-security.kubernetes.io/warn": "restricted"}
 	a.create(t, "/api/v1/namespaces", object{"metadata": object{"name": name, "labels": labels}})
 	a.await(t, "/api/v1/namespaces/"+name+"/serviceaccounts/default")
 }

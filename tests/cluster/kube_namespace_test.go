@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -21,7 +22,7 @@ import (
 type kubeDeployment struct {
 	*deployment
 	kubelet         *kubelet
-	deploy, recipes string // the pages of the manual, adapted to the namespace
+	deploy, recipes string // docs/operate/helm-certificates.md and docs/operate/helm.md
 }
 
 // omnirelayWithHosts resolves the names of the pods, as a program inside the Kubernetes cluster would.
@@ -39,8 +40,9 @@ shift 2
 exec unshare --mount sh "%s/$pod.leaderd.sh" "$@"
 `
 
-// newKubeDeployment runs the command of docs/operate/deploy.md that begins with initCommand, and starts a kubelet.
-func newKubeDeployment(t *testing.T, api *kubeAPI, initCommand string) *kubeDeployment {
+// newKubeDeployment runs the manual's omnirelay init, and starts a kubelet. domain is the command that sets that variable, or empty
+// for the manual's.
+func newKubeDeployment(t *testing.T, api *kubeAPI, domain string) *kubeDeployment {
 	t.Helper()
 	d := &kubeDeployment{deployment: newDeployment(t)}
 	k := &kubelet{api: api, namespace: fmt.Sprint("test-", d.firstPort), dir: t.TempDir(), programs: filepath.Dir(harness.Omnirelay().Path),
@@ -48,7 +50,7 @@ func newKubeDeployment(t *testing.T, api *kubeAPI, initCommand string) *kubeDepl
 		pods:   map[string]*runningPod{}, issued: map[string]string{}}
 	api.createNamespace(t, k.namespace)
 	d.kubelet = k
-	d.deploy, d.recipes = d.page("docs/operate/deploy.md"), d.page("docs/operate/helm.md")
+	d.deploy, d.recipes = contents(t, "docs/operate/helm-certificates.md"), recipesWithLocalProgram(t)
 	hosts := "127.0.0.1 localhost\n"
 	for i := range maxPods {
 		pod := fmt.Sprint("leaderd-", i)
@@ -59,8 +61,9 @@ func newKubeDeployment(t *testing.T, api *kubeAPI, initCommand string) *kubeDepl
 	write(t, filepath.Join(d.dir, "omnirelay"), fmt.Sprintf(omnirelayWithHosts, k.dir, harness.Omnirelay().Path))
 	write(t, filepath.Join(d.dir, "bin/kubectl"), fmt.Sprintf(kubectlWithExec, kubectl, k.dir))
 	d.env = append(d.env, "KUBECONFIG="+api.writeKubeconfig(t, d.dir, k.namespace), "HOME="+d.dir, "TMPDIR="+d.dir,
-		"PATH="+d.dir+"/bin:"+os.Getenv("PATH"), "OMNIRELAY_CLUSTER=cluster.json")
-	d.run("chmod +x omnirelay bin/kubectl\n" + command(t, d.deploy, initCommand))
+		"PATH="+d.dir+"/bin:"+os.Getenv("PATH"), "OMNIRELAY_CLUSTER=cluster.json", "NAMESPACE="+k.namespace)
+	d.env = append(d.env, d.run(cmp.Or(domain, command(t, d.deploy, "domain="))+"\nprintf domain=$domain"))
+	d.run("chmod +x omnirelay bin/kubectl\n" + command(t, d.deploy, "./omnirelay init"))
 
 	k.probes = clientTrusting(t, filepath.Join(d.dir, "tls/ca.pem"), time.Second)
 	if transport, ok := k.probes.Transport.(*http.Transport); ok {

@@ -38,6 +38,12 @@
 {{- $jwks := toString (.jwks | default "") }}
 {{- if .ca }}
   {{- if omit . "name" "ca" }}ca cannot be combined with settings for tokens; use jwksCa for the CA of a URL{{ end }}
+{{- else if eq (lower (toString .issuerFromToken)) "true" }}
+  {{- if or .issuer .trustDomain (not .jwksTokenFile) (not $jwks) -}}
+    issuerFromToken needs jwks and jwksTokenFile, and cannot be combined with issuer or trustDomain
+  {{- else }}
+    {{- include "leaderd.issuerProblem" (set (omit . "issuerFromToken") "issuer" "any") }}
+  {{- end }}
 {{- else if not (or .issuer (and .trustDomain $jwks)) -}}
   it is incomplete; set ca for certificates, issuer for tokens, or trustDomain and jwks for JWT-SVIDs
 {{- else if not (regexMatch `^[a-z0-9._-]*$` (toString (.trustDomain | default ""))) -}}

@@ -48,11 +48,35 @@
 {{- toJson $members }}
 {{- end }}
 
+{{/* A JSON list of the nodes, as a cluster file has them. */}}
+{{- define "leaderd.endpoints" -}}
+{{- $endpoints := list }}
+{{- range include "leaderd.nodes" . | fromJsonArray }}
+  {{- $endpoints = append $endpoints (dict "id" .id "http" (printf "https://%s:7411" .host) "grpc" (print .host ":7412")) }}
+{{- end }}
+{{- toJson $endpoints }}
+{{- end }}
+
+{{/* The cluster file for pods that use their service account. */}}
+{{- define "leaderd.workloadFile" -}}
+{{- dict "nodes" (include "leaderd.endpoints" . | fromJsonArray) "ca" "ca.pem" "clients" (dict "member" (dict "tokenFile" "token")) | toJson }}
+{{- end }}
+
+{{/* Not empty if the chart's job issues the certificates. */}}
+{{- define "leaderd.issues" -}}
+{{- if (.Values.certificates | default dict).enabled }}true{{ end }}
+{{- end }}
+
+{{/* The secret with the nodes' certificates, unless cert-manager is used. */}}
+{{- define "leaderd.tlsSecret" -}}
+{{- .Values.tlsSecret | default (print .Release.Name "-tls") }}
+{{- end }}
+
 {{/* The issuerRef of the certificates, or nothing if cert-manager is not used. */}}
 {{- define "leaderd.issuer" -}}
 {{- $c := .Values.certManager }}
-{{- if gt (len (compact (list .Values.tlsSecret $c.caSecret $c.issuerRef))) 1 }}
-  {{- fail "set only one of tlsSecret, certManager.caSecret and certManager.issuerRef" }}
+{{- if gt (len (compact (list .Values.tlsSecret $c.caSecret $c.issuerRef (include "leaderd.issues" .)))) 1 }}
+  {{- fail "set only one of tlsSecret, certManager.caSecret, certManager.issuerRef and certificates.enabled, which recommended.yaml sets" }}
 {{- else if $c.caSecret }}
   {{- toJson (dict "kind" "Issuer" "name" .Release.Name) }}
 {{- else if $c.issuerRef }}
@@ -90,7 +114,27 @@ none, and had the nodes lead.
 {{- ternary dict (dict "config.linkerd.io/opaque-ports" "7411,7412,7413") (empty .Values.serviceMesh) | toJson }}
 {{- end }}
 
-{{/* The issuer of service account tokens, or nothing if they are not accepted. */}}
+{{/* The setting that names the issuer of service account tokens, as JSON, or nothing if they are not accepted. */}}
 {{- define "leaderd.tokenIssuer" -}}
-{{- (.Values.serviceAccountTokens | default dict).issuer | default "" }}
+{{- $tokens := .Values.serviceAccountTokens | default dict }}
+{{- if $tokens.issuer }}
+  {{- pick $tokens "issuer" | toJson }}
+{{- else if $tokens.issuerFromToken }}
+  {{- pick $tokens "issuerFromToken" | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that the specs of all the chart's pods share. */}}
+{{- define "leaderd.podBasics" -}}
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+  {{- if ne (toString .Values.fixedUser) "false" }}
+  runAsUser: 65532
+  fsGroup: 65532
+  {{- end }}
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
 {{- end }}

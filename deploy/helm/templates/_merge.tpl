@@ -23,7 +23,8 @@
 
 {{/* Merges the map .from into the map .into. Helm's own functions would replace the list of containers. */}}
 {{- define "leaderd.merge" -}}
-{{- $keys := dict "containers" "name" "initContainers" "name" "volumes" "name" "env" "name" "ports" "name" "volumeMounts" "mountPath" }}
+{{- $keys := dict "containers" "name" "initContainers" "name" "volumes" "name" "env" "name" "ports" "name" "volumeMounts" "mountPath"
+  "topologySpreadConstraints" "topologyKey" }}
 {{- range $field, $new := .from }}
   {{- $old := get $.into $field }}
   {{- $key := get $keys $field }}

@@ -29,17 +29,13 @@ spec:
   # Kubernetes would keep the former account if this field were left out.
   serviceAccountName: {{ include "leaderd.serviceAccount" . | default "default" | quote }}
   automountServiceAccountToken: false
-  enableServiceLinks: false
-  securityContext:
-    runAsNonRoot: true
-    seccompProfile: {type: RuntimeDefault}
-    {{- if ne (toString .Values.fixedUser) "false" }}
-    runAsUser: 65532
-    fsGroup: 65532
-    {{- end }}
-  imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-  nodeSelector: {{ toJson .Values.nodeSelector }}
-  tolerations: {{ toJson .Values.tolerations }}
+  {{- include "leaderd.podBasics" . | nindent 2 }}
+  {{- if .Values.spread }}
+  # With more domains than there can be pods, this allows one pod on a machine. Required anti-affinity would do the same, but the running
+  # pods would go on enforcing it after it is turned off.
+  topologySpreadConstraints:
+    - {topologyKey: kubernetes.io/hostname, maxSkew: 1, minDomains: 10, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {{ $labels }}}}
+  {{- end }}
   affinity:
     podAntiAffinity:
       preferredDuringSchedulingIgnoredDuringExecution:
@@ -70,11 +66,17 @@ spec:
       args: [serve, --config, /etc/leaderd/nodes/$(POD).yaml]
       startupProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 60}
       livenessProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 6}
-      readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTPS}, periodSeconds: 5}
+      # Members may cache the pod's old address for 30 s. Evictions ignore minReadySeconds, so only this delay keeps the next pod running.
+      readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTPS}, initialDelaySeconds: 35, periodSeconds: 5}
       {{- end }}
       env:
         - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: LEADERD_WATCH_CONFIG, value: "true"}
+        - {name: LEADERD_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+        {{- if include "leaderd.issues" . }}
+        # For kubectl exec.
+        - {name: OMNIRELAY_CLUSTER, value: /etc/leaderd/nodes/admin.json}
+        {{- end }}
         {{- if $sidecar }}
         # Otherwise leaderd would start a witness of its own, which dies with the container.
         - {name: OMNIRELAY_WITNESS, value: /run/omnirelay/witness.sock}
@@ -126,7 +128,7 @@ spec:
               items: [{key: ca.crt, path: {{ $pod }}-ca.pem}, {key: tls.crt, path: {{ $pod }}.pem}, {key: tls.key, path: {{ $pod }}-key.pem}]
           {{- end }}
           {{- else }}
-          - secret: {name: {{ .Values.tlsSecret | default (print .Release.Name "-tls") | quote }}}
+          - secret: {name: {{ include "leaderd.tlsSecret" . | quote }}}
           {{- end }}
     {{- range $i, $secret := .Values.secrets }}
     - {name: secret-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}

@@ -1,11 +1,9 @@
 {{- $nodes := include "leaderd.nodes" . | fromJsonArray }}
 {{- $peers := list }}
 {{- $endpoints := list }}
-{{- $public := list }}
 {{- range $nodes }}
   {{- $peers = append $peers (dict "id" .id "http" (print .host ":7411") "grpc" (print .host ":7412") "address" (print .host ":7413")) }}
   {{- $endpoints = append $endpoints (dict "id" .id "grpc" (print .host ":7412")) }}
-  {{- $public = append $public (dict "id" .id "http" (printf "https://%s:7411" .host) "grpc" (print .host ":7412")) }}
 {{- end }}
 {{- $grants := list }}
 {{- range include "leaderd.members" . | fromJsonArray }}
@@ -14,12 +12,12 @@
 {{- $issuers := list }}
 {{- with include "leaderd.tokenIssuer" . }}
   {{- $jwks := print ($.Values.serviceAccountTokens.apiServer | default "https://kubernetes.default.svc") "/openid/v1/jwks" }}
-  {{- $issuers = list (dict "name" "kubernetes" "issuer" . "jwks" $jwks
-    "jwksCa" "/etc/leaderd/kubernetes/ca.crt" "jwksTokenFile" "/etc/leaderd/kubernetes/token") }}
+  {{- $issuers = list (merge (fromJson .) (dict "name" "kubernetes" "jwks" $jwks
+    "jwksCa" "/etc/leaderd/kubernetes/ca.crt" "jwksTokenFile" "/etc/leaderd/kubernetes/token")) }}
 {{- end }}
 {{- range .Values.workloads }}
   {{- if not $issuers }}
-    {{- fail "workloads needs serviceAccountTokens.issuer; `kubectl get --raw /.well-known/openid-configuration` prints it" }}
+    {{- fail "workloads needs serviceAccountTokens.issuerFromToken=true, or the issuer's URL in serviceAccountTokens.issuer" }}
   {{- end }}
   {{- $grants = append $grants (dict "from" "kubernetes" "match" (printf "sub:system:serviceaccount:%s:%s" .namespace .serviceAccount)
     "roles" (list "mesh.member") "member" (print .namespace "." .serviceAccount) "scopes" .scopes) }}
@@ -37,7 +35,12 @@ data:
   witness.json: {{ dict "nodes" $endpoints | toJson | quote }}
   {{- if $issuers }}
   # The cluster file for pods that use their service account.
-  workload.json: {{ dict "nodes" $public "ca" "ca.pem" "clients" (dict "member" (dict "tokenFile" "token")) | toJson | quote }}
+  workload.json: {{ include "leaderd.workloadFile" . | quote }}
+  {{- end }}
+  {{- if include "leaderd.issues" . }}
+  {{- $admin := dict "cert" "/etc/leaderd/tls/admin.pem" "key" "/etc/leaderd/tls/admin-key.pem" }}
+  # The cluster file for kubectl exec.
+  admin.json: {{ dict "nodes" (include "leaderd.endpoints" . | fromJsonArray) "ca" "/etc/leaderd/tls/ca.pem" "clients" (dict "admin" $admin) | toJson | quote }}
   {{- end }}
 {{- range $nodes }}
   {{- $ca := ternary "ca" (print .pod "-ca") (empty (include "leaderd.issuer" $)) }}

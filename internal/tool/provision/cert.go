@@ -102,7 +102,7 @@ func (c *Certs) make(a *transport.Authority, base string, r transport.Request, u
 	if wanted.After(end) {
 		r.Until = end
 	}
-	pair, err := issueVerified(a, r)
+	pair, err := IssueVerified(a, r)
 	if err := cmp.Or(err, checkFileName(base)); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (c *Certs) authority() (*transport.Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a, checkCA(a.Certificate())
+	return a, CheckCA(a.Certificate())
 }
 
 // save writes a certificate and its key, and neither where one would be replaced.

@@ -18,8 +18,8 @@ const (
 	replaceCA   = "replace the CA as docs/operate/security.md describes"
 )
 
-// checkCA reports why no certificate of this CA would be accepted.
-func checkCA(ca *x509.Certificate) error {
+// CheckCA reports why no certificate of this CA would be accepted.
+func CheckCA(ca *x509.Certificate) error {
 	switch left := time.Until(ca.NotAfter); {
 	case time.Now().Before(ca.NotBefore):
 		return fmt.Errorf("the CA is not valid before %s; check this machine's clock", stamp(ca.NotBefore))
@@ -49,8 +49,8 @@ func checkFileName(base string) error {
 	return nil
 }
 
-// issueVerified issues a certificate, and verifies it as the other end of a handshake would.
-func issueVerified(a *transport.Authority, r transport.Request) (transport.Pair, error) {
+// IssueVerified issues a certificate, and verifies it as the other end of a handshake would.
+func IssueVerified(a *transport.Authority, r transport.Request) (transport.Pair, error) {
 	pair, err := a.Issue(r)
 	if err != nil {
 		return pair, err

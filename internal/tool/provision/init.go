@@ -130,7 +130,7 @@ func (c *Init) certificates(ca *transport.Authority, nodes []initNode, callers [
 	files := map[string][]byte{"tls/" + CACertFile: ca.CertPEM(), "tls/" + CAKeyFile: ca.KeyPEM()}
 	for _, r := range requests {
 		r.Until = until
-		pair, err := issueVerified(ca, r)
+		pair, err := IssueVerified(ca, r)
 		if err != nil {
 			return nil, err
 		}

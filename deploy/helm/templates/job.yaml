@@ -1,0 +1,73 @@
+{{- $plan := include "leaderd.plan" . | fromJson }}
+{{- if or $plan.secrets $plan.configMaps }}
+{{- $name := include "leaderd.jobName" . }}
+{{- $labels := include "leaderd.labels" . }}
+{{- $job := include "leaderd.job" . }}
+{{- $account := dict "kind" "ServiceAccount" "name" $name "namespace" .Release.Namespace }}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+data:
+  plan.json: {{ toJson $plan | quote }}
+
+{{- /* The job creates objects with server-side apply, for which Kubernetes checks the verb create against resourceNames. */}}
+{{- $roles := list }}
+{{- with $plan.secrets }}
+  {{- $names := list $plan.caSecret }}
+  {{- range . }}
+    {{- $names = append $names .name }}
+  {{- end }}
+  {{- $roles = list (dict "namespace" $.Release.Namespace "name" $name "resource" "secrets" "names" $names "verbs" (list "get" "create" "patch")) }}
+{{- end }}
+{{- $configMaps := dict }}
+{{- range $plan.configMaps }}
+  {{- $_ := set $configMaps .namespace (append (get $configMaps .namespace | default list) .name) }}
+{{- end }}
+{{- range $namespace, $names := $configMaps }}
+  {{- $roles = append $roles (dict "namespace" $namespace "name" (print $name "." $.Release.Namespace) "resource" "configmaps" "names" $names
+    "verbs" (list "create" "patch")) }}
+{{- end }}
+{{- range $roles }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: {{ .name }}, namespace: {{ quote .namespace }}, labels: {{ $labels }}}
+rules:
+  - {apiGroups: [""], resources: [{{ .resource }}], resourceNames: {{ toJson .names }}, verbs: {{ toJson .verbs }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: {{ .name }}, namespace: {{ quote .namespace }}, labels: {{ $labels }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .name }}}
+subjects: [{{ toJson $account }}]
+{{- end }}
+---
+# A job cannot be changed, so every upgrade gets a new one. As a hook, it would run before its Role exists, or after --wait.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-{{ print .Release.Revision $job (toJson $plan) | sha256sum | trunc 8 }}
+  labels: {{ $labels }}
+spec:
+  {{- $job | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+spec:
+  # Hourly, or 24 times in a short lifetime, so that a renewal has several attempts before the warnings begin.
+  {{- $every := max 1 (div (include "leaderd.lifetime" .) 24) }}
+  schedule: {{ ternary "23" (print "*/" $every) (ge $every 60) | printf "%s * * * *" | quote }}
+  concurrencyPolicy: Forbid
+  successfulJobsHistoryLimit: 1
+  jobTemplate:
+    spec:
+      # Otherwise a pod that cannot start would hold up all later runs.
+      activeDeadlineSeconds: 600
+      {{- $job | nindent 6 }}
+{{- end }}

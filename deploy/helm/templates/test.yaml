@@ -1,0 +1,19 @@
+{{- if include "leaderd.issues" . }}
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ .Release.Name }}-test
+  labels: {leaderd/release: {{ quote .Release.Name }}}
+  annotations: {helm.sh/hook: test}
+spec:
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  {{- include "leaderd.podBasics" . | nindent 2 }}
+  containers:
+    - name: status
+      command: [/omnirelay, status, --nodes]
+      {{- include "leaderd.commandContainer" . | nindent 6 }}
+      volumeMounts: [{name: monitor, mountPath: /etc/omnirelay}]
+  volumes:
+    - {name: monitor, secret: {secretName: {{ .Release.Name }}-monitor, defaultMode: 0440}}
+{{- end }}
