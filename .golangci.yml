@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [setup, chaos, compat, image] # also lint the tests that make test does not build
+  build-tags: [setup, chaos, compat, image, kubelets] # also lint the tests that make test does not build
 linters:
   default: none
   enable:
