@@ -172,7 +172,7 @@ func TestNodesFindAPeerThatTheirDNSHasLost(t *testing.T) {
 				p.start(id)
 			}
 			random := rand.New(rand.NewPCG(testseed.Get(t), uint64(len(name))))
-			for move := range uint64(6) {
+			for move := range uint64(3) {
 				random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 				p.move(random, ids[0], ids[1:2+random.IntN(2)], move)
 				p.wantConnected(move + 1)

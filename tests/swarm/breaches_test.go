@@ -327,6 +327,7 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"standby that lists":         {ruleNoLists, func(s staged) { s.costs(episode{}, cost{lists: 1}) }},
 		"repeated snapshot":          {ruleNoLists, func(s staged) { s.costs(episode{nodesAway: 1}, cost{cordonLists: 1}) }},
 		"a bad worker's third shard": {ruleContained, func(s staged) { s.judgeAnswers("orders", 3, firstStep) }},
+		"a bad worker stays ready":   {ruleContained, func(s staged) { s.judgeReadiness("orders", "web-0", minReady) }},
 		"a try every few seconds":    {ruleRarely, func(s staged) { s.judgeTries(20, 1) }},
 		"shards that keep moving":    {ruleMoves, func(s staged) { s.judgeElections(episode{affected: 16, elections: 33}) }},
 		"summary without a vacancy":  {ruleSummary, func(s staged) { s.judgeSummary(nil, []*controlpb.Scope{{Id: shardScope(0)}}) }},

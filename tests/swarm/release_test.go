@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"sync"
 	"time"
@@ -33,6 +34,8 @@ const (
 	firstStep = 2
 	// badFor is how long a bad release runs. With pauses from 4 s on, its second half has room for two tries.
 	badFor = 70 * time.Second
+	// minReady is the least minReadySeconds that the manual allows.
+	minReady = 15 * time.Second
 	// lostInFlight takes the place of a pod's name for the calls that [release.diedDuring] excuses.
 	lostInFlight = "(lost in flight)"
 )
@@ -204,10 +207,25 @@ func (s *release) work(p *proc, defect feature) {
 			if name == workerID {
 				mux.Handle("/load", set.LoadHandler())
 			}
+			// A process that dies forgets its failure, and is ready while its restart is paused.
+			if slices.Contains([]feature{gainedHangs, gainedFails, prepareHangs, prepareFails}, defect) {
+				sets.Go(func() { s.probe(p, name, set.ReadyHandler()) })
+			}
 			p.campaigns(nil, func() error { return set.RunAndDrain(p.ctx, 20*time.Second, shards.Callbacks{Gained: gained}) })
 		})
 	}
 	sets.Wait()
+}
+
+// probe calls the readiness probe of a process that can open no shard, as a kubelet would.
+func (s *release) probe(p *proc, set string, ready http.Handler) {
+	for since := s.w.now(); p.ctx.Err() == nil; pause(p.ctx, 2*time.Second) {
+		answer := httptest.NewRecorder()
+		if ready.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil)); answer.Code != http.StatusOK {
+			since = s.w.now()
+		}
+		s.w.with(func() { s.w.judgeReadiness(set, p.name, s.w.now()-since) })
+	}
 }
 
 // countTry records that a bad pod loads a shard. A Prepare that fails or hangs does not count: it pauses nobody, because the leader
@@ -360,6 +378,13 @@ func (s *release) awaitSpread(limit time.Duration, transfers int) {
 func (h *history) judgeAnswers(set string, failed, mayFail int) {
 	if failed > mayFail {
 		h.breach(ruleContained, set, "the calls for %d shards have failed, and %d may", failed, mayFail)
+	}
+}
+
+// judgeReadiness checks for how long a bad pod has been ready. After minReady, its rollout would replace the next pod. mu is held.
+func (h *history) judgeReadiness(set, pod string, readyFor time.Duration) {
+	if readyFor >= minReady {
+		h.breach(ruleContained, set, "%s opens no shard, but has been ready for %v", pod, readyFor)
 	}
 }
 
