@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,6 +43,9 @@ func LoadScenario(name string) (Scenario, error) {
 func LoadRun(name string) (SavedRun, error) {
 	if !slices.Contains([]string{".json", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(name))) {
 		s, err := ScenarioByName(name)
+		if err != nil {
+			err = fmt.Errorf("%w, and the name of a file must end in .yaml, .yml or .json", err)
+		}
 		return SavedRun{Seed: 1, Scenario: s}, err
 	}
 	data, err := inputfile.Read(name, maxFileBytes)
@@ -63,13 +67,12 @@ func parseRun(name string, data []byte) (SavedRun, error) {
 		Scenario Scenario
 		Report   document.Ignored
 	}{Seed: 1, Scenario: baseline(name, "from a file")}
-	prefix := ""
+	prefix, into := "", any(&file.Scenario)
 	if d.Has("scenario") {
-		prefix = "scenario."
-		d.Decode(&file)
-	} else {
-		d.Decode(&file.Scenario)
+		prefix, into = "scenario.", &file
 	}
+	d.AllowColons(prefix + "script")
+	d.Decode(into)
 	if err := d.Err(); err != nil {
 		return SavedRun{}, err
 	}

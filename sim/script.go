@@ -19,6 +19,7 @@ const (
 // step is one line of a script, such as "20s pause leader of global-control".
 type step struct {
 	at      time.Duration
+	signed  bool // the time has a plus sign, and so looks as if it counted from the previous step
 	action  string
 	scope   string // of a transfer
 	targets []string
@@ -34,11 +35,11 @@ func parseStep(line string) (step, error) {
 	if len(words) < 2 {
 		return step{}, fmt.Errorf(`invalid step %.80q; want a time and an action, like "15s cut node-2"`, line)
 	}
-	at, err := time.ParseDuration(words[0])
+	at, err := time.ParseDuration(strings.TrimSuffix(words[0], ":"))
 	if err != nil || at < firstStepAt || at > maxLength {
 		return step{}, fmt.Errorf(`invalid time %.80q; want %v to %v, like "15s" or "1m30s"`, words[0], firstStepAt, maxLength)
 	}
-	st, rest := step{at: at, action: words[1]}, strings.Join(words[2:], " ")
+	st, rest := step{at: at, signed: strings.HasPrefix(words[0], "+"), action: words[1]}, strings.Join(words[2:], " ")
 	switch st.action {
 	case "heal":
 	case "transfer":
@@ -69,6 +70,19 @@ func (s *Scenario) steps() (all []step) {
 		}
 	}
 	return all
+}
+
+// plusSign explains the time of a signed step.
+const plusSign = `a time counts from the start of the run, even with a "+"`
+
+// Warnings describes the parts of a valid scenario that may not mean what their author thinks.
+func (s *Scenario) Warnings() (warnings []string) {
+	for i, line := range s.Script {
+		if st, err := parseStep(line); err == nil && st.signed {
+			warnings = append(warnings, fmt.Sprintf("script[%d]: %s, so this step happens at %v; write that time without the sign, or a later one", i, plusSign, st.at))
+		}
+	}
+	return warnings
 }
 
 func (s *Scenario) scriptsStore() bool {
@@ -122,6 +136,8 @@ func (s *Scenario) validateScript(v *validator) {
 		case err != nil && names.checkTarget(&step{action: "cut"}, line) == nil:
 			err = fmt.Errorf(`%q is a target without a step; between [ and ], a comma ends the step, so put quotes around a step with several targets`, line)
 		case err != nil:
+		case st.at < previous && st.signed:
+			err = fmt.Errorf("%v is before the previous step, at %v, because %s; write %v", st.at, previous, plusSign, previous+st.at)
 		case st.at < previous:
 			err = fmt.Errorf("%v is before the previous step, at %v; list the steps in order", st.at, previous)
 		case st.at >= end:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -80,6 +81,11 @@ func TestAWrongStepNamesItsLine(t *testing.T) {
 		"15 cut node-2":               `invalid time "15"`,
 		"-1s heal":                    "invalid time",
 		"4s heal":                     "4s is before the previous step",
+		"+4s heal":                    `4s is before the previous step, at 5s, because a time counts from the start of the run, even with a "+"; write 9s`,
+		"9s:":                         "invalid step",
+		"9s: explode m1":              `no action is named "explode"`,
+		"9s: [heal]":                  "a mapping is not allowed here",
+		"at: 9s":                      `invalid time "at:"`,
 		"50s heal":                    "50s is too late",
 		"9s explode m1":               `no action is named "explode"`,
 		"9s cut":                      "cut needs a target",
@@ -95,6 +101,20 @@ func TestAWrongStepNamesItsLine(t *testing.T) {
 		_, err := parseRun("s.yaml", []byte("duration: 1m\nscript:\n- 5s cut node-1\n- "+line))
 		if want = "s.yaml:4: script[1]: " + want; err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: error %v, want %s", line, err, want)
+		}
+	}
+}
+
+func TestAColonMayFollowTheTime(t *testing.T) {
+	plain := scripted(t, "script:\n- 15s cut node-1, node-2\n- 40s heal").Scenario
+	for _, file := range []string{
+		"script:\n- 15s: cut node-1, node-2\n- 40s heal",
+		"script:\n  15s: cut node-1, node-2\n  40s: heal",
+		`script: ["15s: cut node-1, node-2", 40s: heal]`,
+		"scenario:\n  Script:\n  - 15s: cut node-1, node-2\n  - 40s: heal",
+	} {
+		if s := scripted(t, file).Scenario; !reflect.DeepEqual(s.steps(), plain.steps()) || s.Duration != plain.Duration || s.Warnings() != nil {
+			t.Errorf("%s\nhas the steps %+v, lasts %v, and warns of %q", file, s.steps(), s.Duration, s.Warnings())
 		}
 	}
 }

@@ -111,9 +111,11 @@ func (b bound) judge(e evidence, risk float64) finding {
 	case n < b.samplesNeeded(risk):
 		f.fail(exitUnknown, "SLA %s is not verified: it needs %d samples for 95%% confidence, and %d were measured",
 			b.text, b.samplesNeeded(risk), n)
+		f.shortfall = fmt.Sprintf(" reason=too-few-samples samples=%d needed=%d", n, b.samplesNeeded(risk))
 	case chanceOfAtMost(over, n, b.tolerated()) > risk:
 		f.fail(exitUnknown, "SLA %s is not verified: %d of %d samples reach the limit, which is too close for 95%% confidence; "+
 			"take more samples, or leave a wider margin", b.text, over, n)
+		f.shortfall = fmt.Sprintf(" reason=too-few-samples samples=%d", n)
 	}
 	return f
 }

@@ -107,7 +107,7 @@ func explanationOf(replay *sim.Replay) string {
 
 // lastLine is read by scripts: its format is fixed.
 func lastLine(r *sim.Report, verdict *finding) string {
-	return fmt.Sprintf("seed=%d %s hash=%s simulated=%v wall=%v", r.Seed, verdict.summary(), r.Hash, r.Simulated, r.Wall.Round(time.Millisecond))
+	return fmt.Sprintf("seed=%d %s hash=%s simulated=%v wall=%v%s", r.Seed, verdict.summary(), r.Hash, r.Simulated, r.Wall.Round(time.Millisecond), verdict.shortfall)
 }
 
 func printStats(w io.Writer, s *sim.Stats) {

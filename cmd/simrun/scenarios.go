@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,7 +38,7 @@ func newScenariosCommand() *cobra.Command {
 			w := cmd.OutOrStdout()
 			switch {
 			case f.show != "":
-				return f.print(w)
+				return f.print(cmd)
 			case f.faults:
 				for _, name := range sim.Faults() {
 					fmt.Fprintf(w, "%-24s %s\n", name, faultEffects[name])
@@ -63,11 +62,12 @@ func newScenariosCommand() *cobra.Command {
 }
 
 // print prints a scenario as one seed plays it, since a file cannot vary by seed.
-func (f *scenariosFlags) print(w io.Writer) error {
-	s, err := sim.LoadScenario(f.show)
+func (f *scenariosFlags) print(cmd *cobra.Command) error {
+	saved, err := loadRun(cmd, f.show)
 	if err != nil {
 		return fmt.Errorf("--show: %w", err)
 	}
+	s, w := saved.Scenario, cmd.OutOrStdout()
 	o := sim.Options{Seed: f.seed, Scenario: s}
 	if o.Log, err = logFor(&s, f.log); err != nil {
 		return err

@@ -96,7 +96,7 @@ func (s *study) publish(out output, dir string) error {
 	if err := out.printReport(report, findings); err != nil {
 		return err
 	}
-	fmt.Fprintf(out.text, "causes=%d %s wall=%v\n", len(findings), verdict.summary(), s.wall.Round(time.Millisecond))
+	fmt.Fprintf(out.text, "causes=%d %s wall=%v%s\n", len(findings), verdict.summary(), s.wall.Round(time.Millisecond), verdict.shortfall)
 	return ended(verdict.code, "")
 }
 

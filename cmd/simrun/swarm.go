@@ -98,7 +98,7 @@ func swarm(out output, s *sim.Swarm, bounds []bound, world *worldFlags) error {
 	if err := out.printRuns(all, o.StopAt, shared); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "seeds=%d..%d runs=%d failed=%d simulated=%v wall=%v speed=%.0f %s\n", s.From, s.From+uint64(total.Runs)-1, total.Runs,
-		len(total.Failed), total.Simulated, total.Wall.Round(time.Millisecond), total.Simulated.Seconds()/total.Wall.Seconds(), verdict.summary())
+	fmt.Fprintf(w, "seeds=%d..%d runs=%d failed=%d simulated=%v wall=%v speed=%.0f %s%s\n", s.From, s.From+uint64(total.Runs)-1, total.Runs,
+		len(total.Failed), total.Simulated, total.Wall.Round(time.Millisecond), total.Simulated.Seconds()/total.Wall.Seconds(), verdict.summary(), verdict.shortfall)
 	return ended(verdict.code, "")
 }

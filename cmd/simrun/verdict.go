@@ -20,6 +20,8 @@ type finding struct {
 	code     int
 	property string
 	reason   string
+	// shortfall ends the last line if a bound lacks samples. It begins with a space, and leaves the other fields in their places.
+	shortfall string
 }
 
 // What the last line names as the property when no property of the simulator was violated.

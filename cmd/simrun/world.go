@@ -50,7 +50,7 @@ func (f *worldFlags) registerSeed(cmd *cobra.Command) {
 func (f *worldFlags) options(cmd *cobra.Command) (sim.Options, []bound, error) {
 	o := sim.Options{Seed: f.seed}
 	if f.scenario != "" {
-		saved, err := sim.LoadRun(f.scenario)
+		saved, err := loadRun(cmd, f.scenario)
 		if err != nil {
 			return o, nil, ended(exitUsage, "--scenario: %v", err)
 		}
@@ -70,6 +70,15 @@ func (f *worldFlags) options(cmd *cobra.Command) (sim.Options, []bound, error) {
 		return o, nil, fmt.Errorf("--sla %q: only simrun sla counts deposed leaders", bounds[i].text)
 	}
 	return o, bounds, err
+}
+
+// loadRun is like [sim.LoadRun], and prints the scenario's warnings.
+func loadRun(cmd *cobra.Command, name string) (sim.SavedRun, error) {
+	saved, err := sim.LoadRun(name)
+	for _, warning := range saved.Scenario.Warnings() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", name, warning)
+	}
+	return saved, err
 }
 
 // saved returns what repeats the run of o.

@@ -55,13 +55,16 @@ func Parse(name string, data []byte) (*Document, error) {
 }
 
 // Has reports whether the document has a top-level key.
-func (d *Document) Has(key string) bool {
-	for i := 0; d.root.Kind == strict.Mapping && i < len(d.root.Content); i += 2 {
-		if strings.EqualFold(d.root.Content[i].Text, key) {
-			return true
+func (d *Document) Has(key string) bool { return valueOf(d.root, key) != nil }
+
+// valueOf returns nil unless n is a mapping with that key.
+func valueOf(n *strict.Node, key string) *strict.Node {
+	for i := 0; n.Kind == strict.Mapping && i < len(n.Content); i += 2 {
+		if strings.EqualFold(n.Content[i].Text, key) {
+			return n.Content[i+1]
 		}
 	}
-	return false
+	return nil
 }
 
 // Sets reports whether [Document.Decode] found a field such as "network.loss".
