@@ -117,6 +117,11 @@ func (l *leaseContext) Value(key any) any {
 			l.holder.member.MarkFailed(l.token.Scope, l.token.Fence)
 		}
 	}
+	if key == (jobcall.LeaseChangeKey{}) {
+		l.client.mu.Lock()
+		defer l.client.mu.Unlock()
+		return l.holder.seen.nextChange()
+	}
 	v := l.Context.Value(key)
 	if a, ok := v.(fence.Authority); ok && a.Scope == l.token.Scope && a.Fence == l.token.Fence {
 		a.Token = l.signed()

@@ -39,6 +39,14 @@ type leaseStats struct {
 type seenLease struct {
 	until   core.Time
 	leading bool
+	changed chan struct{} // closed when until moves; nil while nobody waits for that
+}
+
+func (s *seenLease) nextChange() chan struct{} {
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	return s.changed
 }
 
 // observeLease updates the figures after every step of the member. mu is held.
@@ -50,6 +58,10 @@ func (c *Client) observeLease(h *holder, now core.Time, changes []lease.MemberCh
 	}
 	if until > max(h.seen.until, now) {
 		s.renewals, s.renewedAt = s.renewals+1, now
+	}
+	if h.seen.changed != nil && until != h.seen.until {
+		close(h.seen.changed)
+		h.seen.changed = nil
 	}
 	h.seen.until, h.seen.leading = until, h.member.Leads(now) && until.Sub(now) > c.o.Margin
 }

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/omnirelay/leadership/adapters/clock"
 )
@@ -77,10 +76,6 @@ func (h *helper) spawn(attributes *syscall.SysProcAttr) (cmd *os.Process, err er
 	return cmd, err
 }
 
-// look is the longest time between two readings of the clock. Go's timers stand still while the machine is
-// suspended, and leases do not.
-const look = 100 * time.Millisecond
-
 // attend follows orders and the schedule. It returns when CMD and its descendants have exited or must be killed.
 // wait must call exited when CMD exits, and return when no descendant is left. renewed is called for each new schedule.
 func (h *helper) attend(cmd *os.Process, wait func(exited func(syscall.WaitStatus)), renewed func() error) {
@@ -100,6 +95,8 @@ func (h *helper) attend(cmd *os.Process, wait func(exited func(syscall.WaitStatu
 		h.schedule = o.Schedule
 		return renewed() == nil
 	}
+	wake := newWaker()
+	defer wake.Close()
 	for told := false; ; {
 		for range len(h.orders) { // renewals that have arrived count before the deadline does
 			if !follow(<-h.orders) {
@@ -129,7 +126,7 @@ func (h *helper) attend(cmd *os.Process, wait func(exited func(syscall.WaitStatu
 			if !more || !follow(o) {
 				return
 			}
-		case <-time.After(min(time.Duration(next-now), look)):
+		case <-wake.at(next):
 		}
 	}
 }

@@ -12,8 +12,8 @@
 //	      └─ the command and its descendants
 //
 // After each renewal the supervisor sends the helpers a new deadline. They set POSIX timers on CLOCK_BOOTTIME, so the
-// deadline holds even if every process is stopped. The supervisor releases the scope only after both have exited. It
-// never kills its own other children.
+// deadline holds even if every process is stopped or the machine is suspended. Between renewals the helpers sleep. The
+// supervisor releases the scope only after both have exited. It never kills its own other children.
 //
 // Without a namespace, init's timer sends it SIGKILL, and the kernel then kills the command's process group. The
 // fuse's timer sends it SIGCONT. As a subreaper it inherits the remaining descendants, and kills them and their cgroup.

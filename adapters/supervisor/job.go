@@ -236,7 +236,7 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 	}
 }
 
-// tick is how often the fuse is told how long the lease is by now.
+// tick is how often the fuse is told what is left of a lease that is about to end.
 func (j *Job) tick() time.Duration { return max(j.TTL/20, 5*time.Millisecond) }
 
 // now reads the clock of the schedules.

@@ -35,13 +35,21 @@ type leading struct {
 
 // see returns when nothing of the command lives.
 func (l *leading) see(e election) {
-	tick := time.NewTicker(l.job.tick())
-	defer tick.Stop()
+	refine := time.NewTimer(l.job.tick()) // the lease may have been renewed while the helpers started
+	defer refine.Stop()
+	renewed := jobcall.LeaseChange(e.ctx)
+	extend := func() {
+		renewed = jobcall.LeaseChange(e.ctx) // first, so that no renewal is missed
+		l.extend()
+		refine.Reset(l.last.refineAfter(l.job.now(), l.job.tick()))
+	}
 	lost, revoked, reports := e.ctx.Done(), (<-chan struct{})(nil), l.child.reports
 	for {
 		select {
-		case <-tick.C:
-			l.extend()
+		case <-renewed:
+			extend()
+		case <-refine.C:
+			extend()
 		case r, more := <-reports:
 			if !more {
 				reports = nil
@@ -132,7 +140,7 @@ func (l *leading) windDown() {
 	}
 }
 
-// extend tells the fuse of a renewal.
+// extend tells the fuse what is left of the lease.
 func (l *leading) extend() {
 	if s, leads := l.job.left(l.token); leads && !l.told {
 		l.last = s

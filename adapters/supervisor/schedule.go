@@ -21,3 +21,9 @@ func scheduleOf(now int64, remaining, margin, grace time.Duration) schedule {
 	kill := now + int64(remaining-margin)*(10-slewTenths)/10
 	return schedule{TermAt: kill - int64(grace), KillAt: kill}
 }
+
+// refineAfter returns how long to wait for a renewal before the same lease is reckoned again. The allowance for a slow clock shrinks
+// with the rest of the lease, so each such schedule ends later than the one before.
+func (s schedule) refineAfter(now int64, least time.Duration) time.Duration {
+	return max(time.Duration(s.TermAt-now)/2, least)
+}

@@ -2,7 +2,11 @@ package alarm
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,5 +38,30 @@ func TestNewWorksWithoutAFreeDescriptor(t *testing.T) {
 	}
 	if _, ok := a.(portable); !ok {
 		t.Errorf("got %T, want the portable alarm", a)
+	}
+}
+
+// A test cannot suspend the machine, so it asks the kernel which clock the timer follows.
+func TestSinceBootRingsAtATimeOfTheClockThatCountsSuspensions(t *testing.T) {
+	boottime := func() time.Duration {
+		var now unix.Timespec
+		_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now)
+		return time.Duration(now.Nano())
+	}
+	rings := make(chan time.Duration, 1)
+	a := SinceBoot(func() { rings <- boottime() })
+	defer a.Close()
+	a.Set(boottime() + time.Hour)
+	info, err := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", a.(*kernel).fd))
+	for _, want := range []string{fmt.Sprintf("clockid: %d\n", unix.CLOCK_BOOTTIME), fmt.Sprintf("settime flags: 0%o\n", unix.TFD_TIMER_ABSTIME)} {
+		if !strings.Contains(string(info), want) {
+			t.Fatalf("want %q in %s, %v", want, info, err)
+		}
+	}
+	for _, at := range []time.Duration{boottime() + 10*time.Millisecond, boottime() - time.Second, 0} {
+		a.Set(at)
+		if rang := <-rings; rang < at {
+			t.Errorf("set to %v, it rang at %v", at, rang)
+		}
 	}
 }
