@@ -2,7 +2,7 @@ import { Agent, get } from 'node:https'
 import type { SecureContext } from 'node:tls'
 import { readJson, type Answer } from './answer.js'
 import { messageOf } from './errors.js'
-import { lookupFor } from './lookup.js'
+import { addressOptions } from './lookup.js'
 import type { Settings } from './settings.js'
 import { now } from './time.js'
 
@@ -40,7 +40,7 @@ class Trials {
   // It makes a call, because a handshake ends before the node has checked the certificate.
   async #attempt(settings: Settings, url: URL): Promise<void> {
     const bearer = await settings.bearer(), headers = bearer ? { Authorization: `Bearer ${bearer}` } : {}
-    const agent = new Agent({ lookup: lookupFor(settings.ttl), secureContext: this.context })
+    const agent = new Agent({ ...addressOptions(settings.ttl), secureContext: this.context })
     const answer = await new Promise<Answer>((resolve, reject) => {
       get(new URL('/control/nodes', url), { agent, headers, signal: AbortSignal.timeout(trialTimeout) }, body => {
         resolve({ status: body.statusCode ?? 0, headers: body.headers, body })
@@ -61,7 +61,7 @@ export class DatedAgent extends Agent {
 
   constructor(private readonly settings: Settings, private readonly url: URL) {
     const { context, validity } = settings.credentials() ?? {}
-    super({ keepAlive: true, noDelay: true, lookup: lookupFor(settings.ttl), secureContext: context })
+    super({ keepAlive: true, noDelay: true, ...addressOptions(settings.ttl), secureContext: context })
     if (!validity) return
     this.#end = validity.end
     this.#checkAt = validity.end - Math.min(longestNotice, (validity.end - validity.start) / 4) * (1.125 + Math.random() / 8)
