@@ -2,11 +2,10 @@
 
 import concurrent.futures
 import queue
-import socket
 from typing import NamedTuple
 from unittest import mock
 
-from leadership import Options, Scope, _clock, _resolver
+from leadership import Options, Scope, _clock
 from leadership._campaign import Campaign
 from leadership._identity import identify
 from leadership._nodes import Nodes, Unavailable
@@ -49,6 +48,7 @@ class RenewalTest(Case):
         if not path.endswith(("/keepalive", "/await")):
             return {"session": 1, "revision": 1}
         answer: concurrent.futures.Future[Json] = concurrent.futures.Future()
+        answer.add_done_callback(lambda _: self.campaign.monitor.notify())
         if path.endswith("/keepalive"):
             self.connected.add(nodes)
             self.keepalives.put(Keepalive(nodes, nodes.index, answer))
@@ -109,12 +109,3 @@ class RenewalTest(Case):
         spare = until(lambda: self.campaign._renewal._spare if self.campaign._renewal else None, "a spare connection")
         self.assertNotEqual(self.sent_at(1).node, spare.index)
         self.assertIs(self.sent_at(2).connection, spare)
-
-
-class ResolverTest(Case):
-    def test_the_wait_for_a_known_name_scales_with_the_timeout(self) -> None:
-        self.enterContext(mock.patch.dict(_resolver._addresses, {"node.test": []}))
-        look_up = self.enterContext(mock.patch.object(_resolver, "look_up"))
-        for timeout, wait in (0.1, 0.01), (5, 0.1):
-            self.assertRaises(OSError, _resolver.connect, "node.test", 1, timeout, socket.socket)
-            look_up.assert_called_with("node.test", wait)

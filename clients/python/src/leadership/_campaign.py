@@ -23,6 +23,7 @@ LONG_POLL = 4  # seconds
 SESSION_IS_OVER = ("session-ended", "not-found")
 
 _TICK = 0.05  # seconds; bounds how late a stop event, or a lease that ended during a suspend, wakes the work
+_LONGEST_IDLE = 1  # seconds; bounds how late the driver sees that its connection is cooling
 _AMID_TAKES = 0.025  # seconds between two long polls, which would otherwise repeat the answer to every take
 _CLOSE_WITHIN = 5  # seconds
 _ASK_OLD_NODE_EVERY = 60  # seconds
@@ -44,7 +45,7 @@ class Campaign(Holder):
         self._renewal: Renewal | None = None
         self._closing = self._done = False
         self.is_inline = False  # the caller runs the work itself
-        self._close_by = math.inf
+        self._close_by, self._idle_until = math.inf, -math.inf
 
     def start(self) -> None:
         try:
@@ -138,8 +139,13 @@ class Campaign(Holder):
 
     def _tick(self) -> None:
         closed = False
+        with self.monitor.lock:
+            self.monitor.wakers.add(self._plan_ticks)
         while not closed:
             _native.sleep(self._tick_every)
+            with self.monitor.gate, self.monitor.lock:
+                if self.now() < self._idle_until and not (self.state.stopping or self.has_left):
+                    continue  # waking the other threads costs several times as much as this check
             with self.monitor.gate, self.changing() as now:
                 if self.has_left and not self._closing:  # a signal has interrupted the caller
                     self.close(idle=self.is_inline)
@@ -152,7 +158,15 @@ class Campaign(Holder):
                     _native.start(lambda: _native.deliver(self.log_losses))
         with self.changing():
             self.state.session.ended = True
+            self.monitor.wakers.discard(self._plan_ticks)
         self.unregister()
+
+    def _plan_ticks(self) -> None:
+        """After each change, note until when a tick has only to read the clock and the stop event."""
+        if self._renewal and (until := self.state.session.until) and self.state.is_settled():
+            self._idle_until = min(until, self._renewal.idle_until(), _clock.now() + _LONGEST_IDLE)
+        else:
+            self._idle_until = -math.inf
 
     def _drive(self) -> None:
         """Send the requests that change the registry, one at a time."""

@@ -53,6 +53,7 @@ class Holder(abc.ABC):
         with self.monitor.lock:
             if tenure := self.state.working.get(scope):
                 tenure.end("end_lease was called", self.now())
+                self.monitor.notify()
             return tenure is not None
 
     def log_losses(self) -> None:

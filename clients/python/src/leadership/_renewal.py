@@ -46,6 +46,7 @@ class Renewal:
         self._open: list[Nodes] = []  # each is in use by a thread
         self._active: list[Nodes] = []  # the other open connections only wait for their last answer
         self._number, self._first_due = 0, _clock.now() + ttl  # without a keepalive by then, the session has probably expired
+        self._next_at = -math.inf  # when the next keepalive is due; in the past while one is unanswered
         self._slow_at = math.inf  # when to call a further node; finite while a keepalive is unanswered
         self._spare: Nodes | None = None  # used by no thread; without it, each slow keepalive would cost a handshake
         self._warms, self._warm_at = ttl < SHORT_TTL, 0.0
@@ -65,6 +66,10 @@ class Renewal:
             elif self._warms and now >= self._warm_at and self._slow_at == math.inf and len(self._open) == 1:
                 self._warm_at = now + _WARM_EVERY
                 self._spawn(self._take_spare(), Nodes.keep_warm)
+
+    def idle_until(self) -> float:
+        """Return the time before which neither a keepalive nor tick has anything to do. The caller must hold the lock."""
+        return min(self._next_at, self._warm_at) if self._warms else self._next_at
 
     def _take_spare(self) -> Nodes:
         spare, self._spare = self._spare, None
@@ -148,7 +153,7 @@ class Renewal:
             if view := answer.get("view"):
                 self._state.viewed(session, view, now)
             if nodes in self._active and not session.ended:
-                self._active, self._slow_at = [nodes], math.inf
+                self._active, self._slow_at, self._next_at = [nodes], math.inf, sent + self._interval
                 if follows_failure:
                     self._warm_at = 0
                     nodes.steer()

@@ -70,6 +70,10 @@ class _Relay(State):
         super().advance(now)
         self._changed(now)
 
+    def is_settled(self) -> bool:
+        """The work belongs to the calls, whose loop has its own ticks."""
+        return not (self.stopping or self.session.ended)
+
 
 class SharedSession(Campaign):
     """Renews the session, releases what no call wants, and closes it. Once stopped, it closes right after its last call."""

@@ -94,6 +94,13 @@ class State:
         in_use = any(tenure.session is old for tenure in self.working.values())
         return old.ended and not (in_use and now < (old.until or 0) + old.interval)
 
+    def is_settled(self) -> bool:
+        """Report whether work runs for exactly the granted scopes, and nothing is to be started, stopped, sent or logged."""
+        session = self.session
+        if self.stopping or session.ended or session.rests or self.lost or session.grants.keys() != self.working.keys():
+            return False
+        return not any(tenure.reason for tenure in self.working.values())
+
     def has_ended(self, now: float) -> bool:
         self._expire(now)
         return self.session.ended
