@@ -4,6 +4,7 @@ package gossip
 
 import (
 	"fmt"
+	"math/bits"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -162,7 +163,7 @@ func BenchmarkJoinCrowd(b *testing.B) {
 	curve(b, took)
 }
 
-// BenchmarkCrowdCost: what one of 200 members takes of the network and of a processor.
+// BenchmarkCrowdCost: what one of 200 members takes of the network and of a processor, during two cycles of full exchanges.
 func BenchmarkCrowdCost(b *testing.B) {
 	c := newCrowd(b)
 	sum := func() (sent, packets uint64) {
@@ -172,8 +173,10 @@ func BenchmarkCrowdCost(b *testing.B) {
 		}
 		return sent, packets
 	}
-	const during = 10 * time.Second
-	time.Sleep(2 * time.Second) // what the joining left behind is sent
+	// Much of the cost is in the full exchanges. Among more than 32 members, memberlist makes them rarer with each doubling.
+	interval := DefaultSettings().FullExchange
+	during := 2 * interval * time.Duration(1+bits.Len((crowdSize-1)/32))
+	time.Sleep(interval) // each member begins its cycle at a random moment of this time
 	sent, packets := sum()
 	cpu := processorTime(b)
 	time.Sleep(during)
