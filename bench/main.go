@@ -41,6 +41,7 @@ var rows = []row{
 	{"mesh", "100 routing workers with 4,096 shards recover from five triggers of overload; see -mesh-*", mesh},
 	{"fleet", "500 workers with 10,000 shards start, outlast a pause, and lose a third; see -mesh-*", fleet},
 	{"steady", "CPU and memory without elections, by scopes and by members", steady},
+	{"idle", "the CPU time of an idle leader in each language and of omnirelay run; see -baseline and -mesh-sdk", idle},
 	{"capacity", "the cost of a member, a scope, a job, a subscriber and an election, each at two sizes", capacity},
 	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
 	{"direct", "copies that share only PostgreSQL, beside an advisory lock", onPostgres(directMode)},
@@ -91,7 +92,7 @@ func main() {
 	flag.Func("leaderd", "program to measure, PATH or NAME=PATH; several are compared (default ../bin/leaderd)", b.addLeaderd)
 	etcd := flag.String("etcd", "../.tools/bin/etcd", "etcd server; empty: none")
 	out := flag.String("out", "out", "directory for text, JSON and plots")
-	flag.StringVar(&b.baseline, "baseline", "", "another build of omnirelay, for the run row; mesh, fleet, pooled and packages-jobs use the leaderd beside it")
+	flag.StringVar(&b.baseline, "baseline", "", "another build of omnirelay, for the run and idle rows; mesh, fleet, pooled and packages-jobs use the leaderd beside it")
 	page := flag.String("page", "", "Markdown page whose tables to replace, such as RESULTS.md")
 	saved := flag.Bool("saved", false, "measure nothing, and fill -page with the results in -out")
 	flag.Usage = usage

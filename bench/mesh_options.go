@@ -35,7 +35,7 @@ func (o *meshOptions) register(flags *flag.FlagSet) {
 	flags.Func("mesh-workers", "number of workers in the mesh row (default 100; quick: 12) and the fleet row (500; 30)", numberFlag(&o.workers, meshZones, maxMeshWorkers))
 	flags.Func("mesh-shards", "number of shards in the mesh row (default 4096; quick: 256), the fleet row (10000; 1024) and the pooled row", numberFlag(&o.shards, meshZones, shards.Max))
 	flags.Func("mesh-triggers", "triggers of the mesh row, separated by commas: zone, pause, node, cold, greedy (default all)", o.setTriggers)
-	flags.StringVar(&o.program, "mesh-sdk", "", "program from bench/build-with that runs the workers, the coordinator and the router of the mesh row")
+	flags.StringVar(&o.program, "mesh-sdk", "", "program from bench/build-with that runs the workers, the coordinator and the router of the mesh row, and the baseline's Go member in the idle row")
 	flags.DurationVar(&o.patience, "mesh-patience", 20*time.Second, "how long the mesh may take to recover from a trigger")
 	flags.StringVar(&o.store, "mesh-store", "", "store of the mesh, fleet and pooled rows: postgres or etcd (default: the embedded registry)")
 	flags.DurationVar(&o.rtt, "mesh-rtt", 0, "round-trip time in those rows: to the store, or else between all hosts, which needs root")

@@ -19,7 +19,7 @@ import (
 )
 
 // packagesTTL is so long that a member which waited for its next keepalive would take seconds.
-const packagesTTL = "60"
+const packagesTTL = 60 // seconds
 
 var (
 	transferFigure = figure{What: "a transfer is requested until the successor acts", Unit: "ms"}
@@ -69,7 +69,12 @@ func packages(b *bench) {
 // language is how to run the member of a package.
 type language struct {
 	name, scope, extension string
-	command, jobs          []string // arguments of env, for a leader and for a caller of jobs
+	leader, jobs           []string // arguments of env, for a leader and for a caller of jobs
+}
+
+// member returns the arguments of env for a leader.
+func (l language) member(scope string, ttlSeconds int) []string {
+	return append(slices.Clip(l.leader), scope, strconv.Itoa(ttlSeconds))
 }
 
 // languages returns those whose interpreter and package are there.
@@ -80,7 +85,7 @@ func (b *bench) languagesIn(root string) (all []language) {
 	pythonPath, unpacked := "PYTHONPATH="+filepath.Join(root, "clients/python/src"), value(os.MkdirTemp(b.dir, "package"))
 	if _, err := exec.LookPath("python3"); err == nil {
 		all = append(all, language{"Python", "python", "py",
-			[]string{pythonPath, "python3", "-B", "members/member.py", "python", packagesTTL},
+			[]string{pythonPath, "python3", "-B", "members/member.py"},
 			[]string{pythonPath, "python3", "-B", "members/jobs.py"}})
 	} else {
 		b.report.remark(b.report.row, "Python is skipped, because python3 is not installed")
@@ -93,7 +98,7 @@ func (b *bench) languagesIn(root string) (all []language) {
 	must(exec.Command("tar", "-C", unpacked, "-xzf", tarballs[len(tarballs)-1]).Run())
 	entry := filepath.Join(unpacked, "package/dist/esm/index.js")
 	return append(all, language{"Node.js", "node", "mjs",
-		[]string{"node", "members/member.mjs", "node", packagesTTL, entry}, []string{"node", "members/jobs.mjs", entry}})
+		[]string{"node", "members/member.mjs", entry}, []string{"node", "members/jobs.mjs", entry}})
 }
 
 // packaged is a member that uses a package.
@@ -114,7 +119,7 @@ func (b *bench) clusterDirectory(c *oursCluster, id, witness string) string {
 func (b *bench) startPackaged(c *oursCluster, l language, id, witness string) *packaged {
 	dir := b.clusterDirectory(c, id, witness)
 	m := &packaged{process: &process{name: id, log: filepath.Join(dir, "member.log"),
-		command: append([]string{"env", "-u", "OMNIRELAY_WITNESS", client.ClusterVariable + "=" + dir}, l.command...)}}
+		command: append([]string{"env", "-u", "OMNIRELAY_WITNESS", client.ClusterVariable + "=" + dir}, l.member(l.scope, packagesTTL)...)}}
 	m.start()
 	b.cleanup = append(b.cleanup, m.Kill)
 	await("a session of "+id, func() bool {

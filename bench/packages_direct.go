@@ -70,7 +70,7 @@ func (d *directBench) startDirect(l language, url string) *packaged {
 	m := &packaged{process: &process{name: name, log: filepath.Join(dir, "member.log"), command: append([]string{
 		"env", "-u", "OMNIRELAY_WITNESS", "BENCH_STORE=" + url, "OMNIRELAY_PROCESS=" + name,
 		"OMNIRELAY_PROGRAM=" + d.system.omnirelay,
-	}, l.command...)}}
+	}, l.member(l.scope, packagesTTL)...)}}
 	m.start()
 	d.cleanup = append(d.cleanup, m.Kill)
 	return m

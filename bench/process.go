@@ -94,13 +94,27 @@ func privateMemory(pid string) (mebibytes float64) {
 	_, status, _ := strings.Cut(string(value(os.ReadFile("/proc/"+pid+"/status"))), "RssAnon:")
 	value(fmt.Sscan(status, &mebibytes))
 	mebibytes /= 1024
-	for _, list := range value(filepath.Glob("/proc/" + pid + "/task/*/children")) {
-		children, _ := os.ReadFile(list) // the thread may have ended
-		for _, child := range strings.Fields(string(children)) {
-			mebibytes += privateMemory(child)
-		}
+	for _, child := range childrenOf(pid) {
+		mebibytes += privateMemory(child)
 	}
 	return mebibytes
+}
+
+// cpuOfTree returns the CPU seconds of a process and its living descendants.
+func cpuOfTree(pid int) float64 {
+	seconds := cpuSeconds(pid)
+	for _, child := range childrenOf(strconv.Itoa(pid)) {
+		seconds += cpuOfTree(value(strconv.Atoi(child)))
+	}
+	return seconds
+}
+
+func childrenOf(pid string) (pids []string) {
+	for _, list := range value(filepath.Glob("/proc/" + pid + "/task/*/children")) {
+		children, _ := os.ReadFile(list) // the thread may have ended
+		pids = append(pids, strings.Fields(string(children))...)
+	}
+	return pids
 }
 
 // programOf finds a program and asks it for its version. Builds of one version differ in their hash.

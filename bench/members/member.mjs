@@ -1,5 +1,5 @@
-// The Node.js member of the packages row. Arguments: the scope, the TTL in seconds, and the entry point of the package.
-const [scope, ttl, entry] = process.argv.slice(2)
+// The Node.js member of the packages and idle rows. Arguments: the entry point of the package, the scope, and the TTL in seconds.
+const [entry, scope, ttl] = process.argv.slice(2)
 const { run } = await import(entry)
 
 console.log(`calls ${process.hrtime.bigint()}`)

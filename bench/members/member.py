@@ -1,4 +1,4 @@
-"""The Python member of the packages row. Arguments: the scope, and the TTL in seconds."""
+"""The Python member of the packages and idle rows. Arguments: the scope, and the TTL in seconds."""
 
 import os
 import sys
