@@ -6,7 +6,8 @@ imagePullSecrets: []
 
 # The cluster's name, which is part of every certificate.
 clusterId: production
-# The number of nodes. On a running cluster, change it only while you add or remove a node.
+# The number of nodes. On a running cluster, change it only while you add or remove a node. It restarts the other pods only with an
+# external store.
 replicas: 3
 # Never schedules two nodes on one machine, so it needs a machine for each. Otherwise the pods only prefer separate machines.
 spread: false
@@ -54,7 +55,8 @@ podTemplate: {}
 # Runs the pods as user 65532, with that fsGroup. Turn it off where the platform assigns both, as OpenShift does.
 fixedUser: true
 
-# A ServiceMonitor for the Prometheus Operator. It uses the secret RELEASE-monitor, which the job or cert-manager creates.
+# A ServiceMonitor for the Prometheus Operator. It uses the secret RELEASE-monitor, which the job or cert-manager creates. A change
+# restarts no pod.
 serviceMonitor:
   enabled: false
   # The labels by which your Prometheus selects monitors.
