@@ -38,6 +38,9 @@ func TestTheGuideQuotesThisProgram(t *testing.T) {
 // tests/cluster checks that an API server accepts the same Deployment.
 func TestTheDeploymentOfTheGuideFitsThisProgram(t *testing.T) {
 	page := must(os.ReadFile("../../docs/build/shards.md"))
+	if !strings.Contains(string(page), "```yaml\n"+string(must(os.ReadFile("../../deploy/example/worker.yaml")))+"```") {
+		t.Error("docs/build/shards.md does not print deploy/example/worker.yaml")
+	}
 	find := func(pattern string) string {
 		match := regexp.MustCompile(pattern).FindSubmatch(page)
 		if match == nil {
