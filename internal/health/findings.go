@@ -146,7 +146,7 @@ func (a Advisor) findingTrouble(group []*controlpb.Finding) Trouble {
 	case ScopeNotServed:
 		t.What, t.Todo = "for over a minute, no leader has served "+names("scopes"), lists
 	case LeadersFailing:
-		t.What = "leaders of " + names("sets or scopes") + " have failed twice in a row within ten minutes"
+		t.What = "leaders of " + names("sets or scopes") + " have failed at least twice in a row within ten minutes"
 		t.Todo = "read their logs, and repair the cause or roll them back; " +
 			a.command("mesh", "leaders", "audit", "--scope", cmp.Or(group[0].GetExample(), "SCOPE")) + " names them"
 	case JobBlocked:

@@ -113,7 +113,11 @@ func storeTroubles(views []View) (all []Trouble) {
 		if strings.Contains(reason, "leaderd ") || strings.Contains(reason, "waiting for") {
 			todo = "" // the reason names its own remedy
 		}
-		all = append(all, StoreUnavailable.trouble(fmt.Sprintf("%s cannot use %s: %s", list(nodes[reason]), kind, reason), todo, nodes[reason]...))
+		who := list(nodes[reason])
+		if who == kind { // a copy in direct mode is named after its store
+			who, todo = "this process", strings.Replace(todo, "the nodes", "the programs", 1)
+		}
+		all = append(all, StoreUnavailable.trouble(fmt.Sprintf("%s cannot use %s: %s", who, kind, reason), todo, nodes[reason]...))
 	}
 	return all
 }

@@ -19,6 +19,9 @@ const (
 	slowLoad = 70 * time.Second
 	// longBlackout is how long a set that is not new may have no open shard, even if its loads have not failed.
 	longBlackout = 5 * time.Minute
+	// longFailing is how long a set may have some failing shard at every look, even if none of them fails for long. The first
+	// look can come that much after the first failure.
+	longFailing = 2*time.Minute - lookEvery
 )
 
 // memory is what one look at a ready registry leaves for the next. Its maps do not change once the watch keeps it.
@@ -31,7 +34,8 @@ type memory struct {
 	// down has the beginnings of the outages whose stored times can restart without any service: a client before 0.9 reports no
 	// failures, and a registry before protocol 10 records none.
 	down       map[string]time.Time
-	severities map[topic]Severity // of all outages
+	failing    map[topic]time.Time // since when every look has seen a failing shard in a set
+	severities map[topic]Severity  // of all outages
 }
 
 // recall returns what the watch knows about a stored wall time, and keeps that for the next look.
@@ -49,8 +53,11 @@ func (l *Look) beginningOf(e *registry.CensusEntry) time.Time {
 	t, known := l.recall(since)
 	if !known {
 		vacant := max(since, e.Scope.VacantSinceNs)
-		age := min(max(0, time.Duration(l.next.at.UnixNano()-vacant)), l.next.at.Sub(l.before.at))
-		t = l.next.at.Add(-age - time.Duration(vacant-since))
+		age := time.Duration(l.next.at.UnixNano() - vacant)
+		if age < 0 { // the writer's clock is ahead, which must not delay a page
+			age = lookEvery
+		}
+		t = l.next.at.Add(-min(age, l.next.at.Sub(l.before.at)) - time.Duration(vacant-since))
 		l.next.stamps[since] = t
 	}
 	return t
@@ -62,6 +69,7 @@ type outageTally struct {
 	state            summary.State // the worst
 	oldest, youngest time.Duration
 	harmed           time.Duration // the oldest outage that is not only a load
+	failing          time.Duration // for how long some shard has been failing
 	isNew            bool          // a shard has never been open
 }
 
@@ -115,7 +123,7 @@ func (t *outageTally) add(e *registry.CensusEntry, age time.Duration) {
 func (t *outageTally) severity(code Code, was Severity) Severity {
 	blackout := code == ShardsNotServed && t.served == 0 && !t.isNew && t.youngest > longBlackout
 	switch {
-	case t.harmed > longOutage, was == Critical && t.oldest > longOutage, blackout:
+	case t.harmed > longOutage, was == Critical && t.oldest > longOutage, t.failing > longFailing, blackout:
 		return Critical
 	case t.oldest > slowLoad:
 		return Warning
@@ -125,8 +133,12 @@ func (t *outageTally) severity(code Code, was Severity) Severity {
 
 // rate rates the outages, and leaves the look to the watch.
 func (l *Look) rate() {
-	l.next.severities = map[topic]Severity{}
+	l.next.severities, l.next.failing = map[topic]Severity{}, map[topic]time.Time{}
 	for key, t := range l.outages {
+		if key.code == ShardsNotServed && t.state == summary.Failing {
+			l.next.failing[key] = cmp.Or(l.before.failing[key], l.next.at)
+			t.failing = l.next.at.Sub(l.next.failing[key])
+		}
 		if t.unserved > 0 {
 			l.next.severities[key] = t.severity(key.code, l.before.severities[key])
 		}

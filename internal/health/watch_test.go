@@ -131,11 +131,26 @@ func TestSeverityFollowsHarm(t *testing.T) {
 	}
 }
 
+func TestShardsThatFailInTurnAreOneOutage(t *testing.T) {
+	watching(t, func(w *watched) {
+		for n := range 7 {
+			if n > 0 {
+				w.play(fmt.Sprint("cordon-scopes shard/s/", n-1))
+			}
+			w.play(fmt.Sprintf("declare shard/s/%d; open w%[1]d stands=shard reports=1; close %d failed=%[2]d", n, n+1))
+			if w.play("19s"); strings.Contains(w.found(w.watch, 2), "critical") != (n == 6) {
+				t.Fatalf("after %d shards, found %q", n+1, w.found(w.watch, 2))
+			}
+		}
+		w.play("cordon-scopes shard/s/6; ?")
+	})
+}
+
 func TestAWrongWallClockShiftsAnOutageByAtMostOneLook(t *testing.T) {
 	for _, ahead := range []time.Duration{-2 * time.Minute, 0, time.Hour} {
 		watching(t, func(w *watched) {
 			w.ahead = ahead
-			w.play("1h; declare a; 55s; ? info scope-not-served a; 11s; ? critical scope-not-served a")
+			w.play("1h; declare a; 55s; ? info scope-not-served a; 6s; ? critical scope-not-served a")
 			want := map[bool]string{true: "info", false: "critical"}[ahead > 0] + " scope-not-served a"
 			if got := w.found(&Watch{}, 1); got != want {
 				t.Errorf("with a writer %v ahead, a reader without a past finds %q", ahead, got)

@@ -44,6 +44,7 @@ type drillLog struct {
 	outages    []*outage
 	errors     []loggedError
 	sights     []*sight
+	slowClocks span // 0.9 then pages for the shortest outage
 }
 
 // A subject is a set or another scope, as an alert's label names it.
@@ -247,7 +248,7 @@ func (d *drill) requireTile(s *sight, about, title string) {
 // judgeDelay compares the first alerts of an incident with those of 0.8's rules. Those read today's metrics, so the time that
 // 0.8's nodes took to report a death is checked as well.
 func (d *drill) judgeDelay(c *cause) {
-	var warned, paged bool
+	var warned, paged, noRegistrarSent bool
 	var before []alert
 	deadline := c.from + d.ttl + core.DefaultMaxElectionWindow + 3*time.Second
 	for _, s := range d.sights {
@@ -259,8 +260,13 @@ func (d *drill) judgeDelay(c *cause) {
 					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
 				}
 			}
+			// 0.9 does not notice a registrar that comes and goes between two scrapes. Its page goes on, but has not come earlier.
+			noRegistrarSent = (&sight{alerts: s.frozen}).fires("NoRegistrar") && (noRegistrarSent || s.fires("NoRegistrar"))
 			for _, a := range s.frozen {
-				if a.critical && !d.restsOnOldSamples(s, a) && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
+				if a.name == "NoRegistrar" && noRegistrarSent {
+					continue
+				}
+				if a.critical && !d.restsOnOldSamples(s, a) && !d.slowClocks.meets(span{s.at, s.at}) && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
 					d.fault(ruleNotLater, s, c.what, "0.9 pages for %v, but the alerts are %v", a, s.alerts)
 				}
 			}

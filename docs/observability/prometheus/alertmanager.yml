@@ -25,6 +25,8 @@ route:
 
 # Use the template as the title or summary of an integration, as in
 #   pagerduty_configs: [{routing_key: KEY, description: '{{ template "leadership.title" . }}'}]
+# Set send_resolved: false in an integration that does not merge a group's notifications, such as a webhook. Prometheus keeps
+# sending resolved alerts for 15 minutes, and each different selection of them would notify again.
 receivers:
   - name: pager
   - name: tickets
