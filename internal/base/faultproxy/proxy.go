@@ -24,6 +24,7 @@ type Proxy struct {
 	settings                             settings
 	refuse, swallow, hold, drop, isolate bool
 	links                                map[*link]bool
+	accepted                             int
 	lost, held                           int64
 }
 
@@ -39,6 +40,7 @@ type link struct {
 	client, server net.Conn
 	gone           bool // it was cut
 	mutilated      bool // bytes of an answer are missing
+	forgotten      bool // it passes nothing on any more
 }
 
 // New listens on a free loopback port and forwards to target, host:port.
@@ -138,6 +140,21 @@ func (p *Proxy) Drop(on bool) { p.change(func() { p.drop = on }) }
 // Isolate is like [Proxy.Drop], but also loses the end of a connection, so neither side learns that the other has closed it.
 func (p *Proxy) Isolate(on bool) { p.change(func() { p.isolate = on }) }
 
+// Forget isolates the existing connections for good, as a NAT gateway does when it restarts. New connections work.
+func (p *Proxy) Forget() {
+	p.change(func() {
+		for l := range p.links {
+			l.forgotten = true
+		}
+	})
+}
+
+// Accepted is how many connections clients have made, in all.
+func (p *Proxy) Accepted() (n int) {
+	p.change(func() { n = p.accepted })
+	return n
+}
+
 // Swallow lets requests through and loses the answers, from now on: what is asked is
 // done, and nobody hears of it. Switched off, it cuts the connections that lost
 // bytes, for what would follow makes no sense to the client.
@@ -190,7 +207,7 @@ func (p *Proxy) accept() {
 
 func (p *Proxy) serve(client net.Conn) {
 	var s settings
-	p.change(func() { s = p.settings })
+	p.change(func() { s, p.accepted = p.settings, p.accepted+1 })
 	server, err := s.dial()
 	if err != nil {
 		reset(client)
@@ -225,7 +242,7 @@ func (p *Proxy) forward(l *link, from io.Reader, to net.Conn, answers bool) {
 		}
 	}
 	var isolated bool
-	p.change(func() { isolated = p.isolate })
+	p.change(func() { isolated = p.isolate || l.forgotten })
 	switch {
 	case isolated:
 	case answers && !errors.Is(err, io.EOF): // the server broke it off
@@ -282,5 +299,5 @@ func (p *Proxy) passes(l *link, n int, answers bool) bool {
 		p.lost += int64(n)
 		return false
 	}
-	return !p.drop && !p.isolate
+	return !p.drop && !p.isolate && !l.forgotten
 }

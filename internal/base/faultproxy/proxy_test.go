@@ -295,3 +295,32 @@ func TestATapGetsOnlyTheAnswers(t *testing.T) {
 		}
 	})
 }
+
+func TestForgetSilencesOnlyTheExistingConnections(t *testing.T) {
+	e := newEcho(t)
+	p, err := New(e.listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	ask := func(conn net.Conn, line string, within time.Duration) error {
+		_ = conn.SetDeadline(time.Now().Add(within))
+		_, _ = io.WriteString(conn, line+"\n")
+		_, err := bufio.NewReader(conn).ReadString('\n')
+		return err
+	}
+	var conns [2]net.Conn
+	for i := range conns {
+		p.Forget()
+		if conns[i], err = net.Dial("tcp", p.Address()); err != nil {
+			t.Fatal(err)
+		}
+		defer conns[i].Close()
+		if err := ask(conns[i], "new", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := ask(conns[0], "lost", 100*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) || p.Accepted() != 2 {
+		t.Errorf("the old connection got %v, and %d were accepted", err, p.Accepted())
+	}
+}
