@@ -33,7 +33,7 @@ var layers = []layer{
 		"adapters/transport", "adapters/watched", "internal/trust"}},
 	{"private parts", []string{"internal/audit", "internal/health", "internal/leaseapi", "internal/logframe", "internal/sqlguard",
 		"internal/obstacle", "internal/shardset", "internal/summary", "internal/witness",
-		"internal/bulk", "internal/load", "internal/notify", "internal/routefeed",
+		"internal/bulk", "internal/load", "internal/notify", "internal/routefeed", "internal/spare",
 		"internal/legacy/format2", "internal/legacy/leases", "internal/legacy/oldlayout", "internal/legacy/views"}},
 	{"adapters", []string{"adapters", "internal/service"}},
 	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess", "internal/meshrun"}},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -32,6 +33,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/spare"
 )
 
 const (
@@ -82,6 +84,22 @@ func newServer(o Options) *server {
 	s.life, s.end = context.WithCancel(context.Background())
 	s.member.Store(rand.Uint32()) // the replicas spread over them
 	return s
+}
+
+// Spare is part of [spare.Driver]. The new client keeps the token, so it needs no login.
+func (s *server) Spare() spare.Driver {
+	next := newServer(s.options)
+	next.contact, next.name = s.contact, s.name
+	next.member.Store(s.member.Load())
+	next.revision.Store(s.revision.Load())
+	if token := s.token.Load(); token != nil {
+		next.token.Store(token)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.Copy(next.countdowns, s.countdowns)
+	next.background.Go(func() { next.watchCompaction(next.life, compactionCheck) })
+	return next
 }
 
 // Close is part of stores.Cells.

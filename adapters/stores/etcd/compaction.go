@@ -5,6 +5,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // etcd does not report its compaction settings, so the driver tests whether old revisions can still be read. An idle
@@ -15,15 +17,10 @@ const (
 	compactionCheck   = time.Hour // the interval of the test
 )
 
-// watchCompaction warns, at every check until ctx ends, while etcd appears to have no compaction.
-func (s *server) watchCompaction(ctx context.Context) {
-	for {
+// watchCompaction warns, at every check until ctx ends, while etcd appears to have no compaction. It first checks after pause.
+func (s *server) watchCompaction(ctx context.Context, pause time.Duration) {
+	for ; backoff.Sleep(ctx, pause); pause = compactionCheck {
 		s.checkCompaction(ctx, firstCompactionBy, maxKeptRevisions)
-		select {
-		case <-time.After(compactionCheck):
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 

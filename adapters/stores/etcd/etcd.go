@@ -26,6 +26,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
+	"github.com/omnirelay/leadership/internal/spare"
 )
 
 // Options say where the log lies and how it is reached. adapters/config checks them.
@@ -47,9 +48,9 @@ type Options struct {
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s := newServer(o)
 	s.contact = overtime.From(ctx)
-	log, err := stores.Open(ctx, s, o.ClusterID, s.checkPrefix, s.checkMembers)
+	log, err := stores.Open(ctx, spare.New(s), o.ClusterID, s.checkPrefix, s.checkMembers)
 	if err == nil {
-		s.background.Go(func() { s.watchCompaction(s.life) })
+		s.background.Go(func() { s.watchCompaction(s.life, 0) })
 	}
 	return log, err
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
+	"github.com/omnirelay/leadership/internal/spare"
 )
 
 const (
@@ -60,6 +61,7 @@ type server struct {
 	passed atomic.Pointer[examination] // the latest one
 
 	monotonic bool
+	another   func() *server // returns a new client with the same settings
 }
 
 // silence keeps the library from printing what its calls return as errors as well.
@@ -73,8 +75,22 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
-	s := &server{name: rand.Text(), keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster, monotonic: o.monotonic}
-	contact := overtime.From(ctx)
+	s := newServer(o, rand.Text(), overtime.From(ctx))
+	if err := resolve.Await(ctx, s.Addresses()...); err != nil { // first, so that the server is not blamed for a late lookup
+		return nil, errors.Join(err, s.Close())
+	}
+	stop := context.AfterFunc(ctx, func() { _ = s.client.Close() }) // the library heeds only deadlines
+	log, err := stores.Open(ctx, spare.New(s), o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
+	if !stop() {
+		return nil, fmt.Errorf("the server has not answered: %w", ctx.Err())
+	}
+	return log, err
+}
+
+// newServer returns a client that has no connection yet.
+func newServer(o Options, name string, contact *overtime.Contact) *server {
+	s := &server{name: name, keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster, monotonic: o.monotonic}
+	s.another = func() *server { return newServer(o, name, contact) }
 	s.client = redis.NewClient(&redis.Options{
 		Addr: o.Address, DB: o.DB, DialTimeout: deadAfter,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -95,15 +111,14 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		// Flat replies, and nothing pushed.
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
-	if err := resolve.Await(ctx, s.Addresses()...); err != nil { // first, so that the server is not blamed for a late lookup
-		return nil, errors.Join(err, s.Close())
-	}
-	stop := context.AfterFunc(ctx, func() { _ = s.client.Close() }) // the library heeds only deadlines
-	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
-	if !stop() {
-		return nil, fmt.Errorf("the server has not answered: %w", ctx.Err())
-	}
-	return log, err
+	return s
+}
+
+// Spare is part of [spare.Driver]. Every answer names its server, so the new client can rely on the latest examination.
+func (s *server) Spare() spare.Driver {
+	next := s.another()
+	next.passed.Store(s.passed.Load())
+	return next
 }
 
 // checkPrefix refuses a prefix that has no head, but keys of release 0.1. An import leaves those keys in place.
