@@ -40,7 +40,8 @@ var faultRegistries = []storeserver.Kind{storeserver.Postgres, storeserver.Redis
 
 // TestFaults runs the locks and jobs of every client under faults, and applies the rules of package judge. A seed's
 // last digit chooses one of the [troubles], and 40 seeds in a row combine each with each registry. The seeds from
-// [firstFarSeed] on play [trial.distance] instead. A seed fixes the calls and faults, but not how the processes interleave.
+// [firstFarSeed] on play [trial.distance] instead, and those from [firstForgottenSeed] on [trial.forgotten]. A seed fixes the calls
+// and faults, but not how the processes interleave.
 func TestFaults(t *testing.T) {
 	if *faultSeeds == "" {
 		t.Skip("needs -seeds; the CI step faults passes them")
@@ -49,13 +50,15 @@ func TestFaults(t *testing.T) {
 	for _, seed := range parseSeeds(t, *faultSeeds) {
 		round, n := seed/len(troubles), seed%len(troubles)
 		trouble, kind := troubles[n], faultRegistries[(round+n)%len(faultRegistries)]
-		if seed >= firstFarSeed {
+		if seed >= firstForgottenSeed {
+			trouble, kind = forgottenTrouble(seed - firstForgottenSeed)
+		} else if seed >= firstFarSeed {
 			trouble, kind = farTrouble(seed - firstFarSeed)
 		}
 		t.Run(fmt.Sprintf("%d-%s-%s", seed, trouble.name, kind), func(t *testing.T) {
 			t.Parallel()
 			r := &trial{source: s, commands: commands, group: newGroup(t), Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
-			r.startRegistry(t, kind, trouble.settings)
+			r.startRegistry(t, kind, trouble)
 			r.run(trouble.play)
 		})
 	}
@@ -99,7 +102,7 @@ type trial struct {
 	source     *source // of the registry
 	commands   map[language][]string
 	server     *storeserver.Server  // nil on a cluster
-	proxies    []*storeserver.Proxy // between the players and the registry
+	proxies    []*storeserver.Proxy // between the players and the registry, or the nodes and their store
 	env        []string             // of the players
 	nearEnv    []string             // the same without the proxies
 	roundTrip  time.Duration        // of the players that start next
@@ -108,7 +111,7 @@ type trial struct {
 	background sync.WaitGroup
 }
 
-func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, settings string) {
+func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, trouble trouble) {
 	t.Helper()
 	proxy := func(address string) string {
 		p, err := storeserver.NewProxy(address)
@@ -126,17 +129,28 @@ func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, settings stri
 		r.nearEnv = append(r.environment(), "OMNIRELAY_STORE="+r.store)
 		return
 	}
+	settings := trouble.settings
+	if trouble.store != "" {
+		server := startServer(t, trouble.store)
+		r.group.add(t, server.PID())
+		settings += strings.Replace(storeSettings(server), server.Address(), proxy(server.Address()), 1)
+	}
 	r.cluster = newCluster(t, 3, localcluster.Settings{Leadership: settings})
 	r.start(r.source)
-	file, path := r.local.File(), filepath.Join(r.dir, "proxied.json")
+	environment := func(name string, file *client.Cluster) []string {
+		path := filepath.Join(r.dir, name)
+		must(t, os.WriteFile(path, localcluster.Encode(file), 0o600))
+		return append(r.environment(), client.ClusterVariable+"="+path, "OMNIRELAY_STORE=")
+	}
+	r.nearEnv = environment("near.json", r.local.File())
+	if r.env = r.nearEnv; trouble.store != "" {
+		return
+	}
+	file := r.local.File()
 	for i, n := range file.Nodes {
 		file.Nodes[i].HTTP, file.Nodes[i].GRPC = "https://"+proxy(strings.TrimPrefix(n.HTTP, "https://")), proxy(n.GRPC)
 	}
-	must(t, os.WriteFile(path, localcluster.Encode(file), 0o600))
-	r.env = append(r.environment(), client.ClusterVariable+"="+path, "OMNIRELAY_STORE=")
-	near := filepath.Join(r.dir, "near.json")
-	must(t, os.WriteFile(near, localcluster.Encode(r.local.File()), 0o600))
-	r.nearEnv = append(r.environment(), client.ClusterVariable+"="+near, "OMNIRELAY_STORE=")
+	r.env = environment("proxied.json", file)
 }
 
 func (r *trial) addServers() {

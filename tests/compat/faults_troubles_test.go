@@ -17,7 +17,8 @@ import (
 type trouble struct {
 	name     string
 	play     func(*trial)
-	settings string // of a cluster
+	settings string           // of a cluster
+	store    storeserver.Kind // of a cluster; empty: Raft
 }
 
 var troubles = []trouble{

@@ -82,6 +82,7 @@ type Kind string
 const (
 	Down       Kind = "down"        // no request arrives before it is over
 	Silent     Kind = "silent"      // requests may take effect, but get no answer
+	Forgotten  Kind = "forgotten"   // like Silent, but only on the existing connections, so no lease may lapse
 	LostWrites Kind = "lost writes" // the registry later forgets this time
 	Overload   Kind = "overload"    // the machine is so slow that an ordinary lease may lapse
 	Cordon     Kind = "cordon"      // nobody is elected

@@ -37,9 +37,9 @@ func (f Fault) concerns(c Call) bool { return f.Scope == "" || f.Scope == c.Scop
 
 // faults returns when faults of some kinds applied to c. An outage includes the recovery from it.
 func (h History) faults(c Call, kinds ...Kind) (spans []span) {
-	after := map[Kind]time.Duration{Down: recovery, Silent: recovery}
+	after := map[Kind]time.Duration{Down: recovery, Silent: recovery, Forgotten: recovery}
 	for _, f := range h.Faults {
-		if f.concerns(c) && slices.Contains(kinds, f.Kind) {
+		if f.concerns(c) && (slices.Contains(kinds, f.Kind) || f.Kind == Forgotten && slices.Contains(kinds, Silent)) {
 			spans = append(spans, span{f.From, f.To + after[f.Kind]})
 		}
 	}

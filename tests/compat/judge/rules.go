@@ -168,7 +168,7 @@ func (h History) doubtfulAttempts(c Call) (n int) {
 	wait := h.wait(c)
 	for _, f := range h.Faults {
 		downAlready := slices.ContainsFunc(h.Faults, func(d Fault) bool { return d.Kind == Down && d.From <= f.From && f.From < d.To })
-		cuts := f.Kind == Silent || f.Kind == Drain || f.Kind == Overload && !downAlready || f.Kind == Down && c.Called <= f.From
+		cuts := f.Kind == Silent || f.Kind == Forgotten || f.Kind == Drain || f.Kind == Overload && !downAlready || f.Kind == Down && c.Called <= f.From
 		if cuts && f.concerns(c) && wait.overlaps(span{f.From, f.To}) {
 			n++
 		}
@@ -198,6 +198,7 @@ func (h History) disturbed(c Call) string {
 	if c.Result != Stopped || c.Ended >= min(c.Due, c.Killed)-jitter {
 		return ""
 	}
+	h.Faults = slices.DeleteFunc(slices.Clone(h.Faults), func(f Fault) bool { return f.Kind == Forgotten })
 	reasons := h.faults(c, Drain)
 	if !c.Durable || touches(h.wait(c), h.faults(c, LostWrites)) {
 		reasons = h.faults(c, Drain, Down, Silent, Overload)

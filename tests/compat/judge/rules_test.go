@@ -178,6 +178,11 @@ var cases = []struct {
 	excuses:  []edit{fault(Drain, 26*s, 28*s), fault(LostWrites, 19*s, 25*s), func(_ *History, _, c *Call) { c.Durable = false }},
 	pretexts: []edit{fault(LostWrites, 24*s, 25*s), fault(Cordon, 26*s, 28*s), fault(Overload, 26*s, 28*s)},
 }, {
+	want:     "[isolated] stopped without",
+	breach:   func(_ *History, _, c *Call) { c.runs(20*s, 27*s, Stopped) },
+	excuses:  []edit{fault(Silent, 25*s, 25*s), fault(Overload, 26*s, 28*s)},
+	pretexts: []edit{fault(Forgotten, 25*s, 25*s)},
+}, {
 	want: "[isolated] overtaken by 9",
 	breach: func(h *History, _, c *Call) {
 		c.runs(30*s, 30*s, Succeeded)
