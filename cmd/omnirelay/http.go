@@ -28,6 +28,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/base/webproxy"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -42,10 +43,11 @@ type httpConn struct {
 }
 
 func newHTTPConn(base string, config func() *tls.Config) *httpConn {
-	return &httpConn{strings.TrimSuffix(base, "/"), &http.Client{
-		Transport: &http.Transport{
+	base = strings.TrimSuffix(base, "/")
+	return &httpConn{base, &http.Client{
+		Transport: webproxy.ToServer(&http.Transport{
 			TLSClientConfig: config(), ForceAttemptHTTP2: true, Proxy: http.ProxyFromEnvironment, DialContext: resolve.Dialer(&net.Dialer{}),
-		},
+		}, base+"/healthz"),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }

@@ -80,6 +80,9 @@ func (s *supportCommand) run(cmd *cobra.Command, args []string) error {
 	if name != "-" {
 		fmt.Fprintln(a.out, name)
 	}
+	for _, line := range b.MissingDirectories() {
+		a.note("warning: the archive has no data from %s", line)
+	}
 	if n := b.Missing(); n > 0 {
 		a.note("%s could not be collected; %s in the archive says why", plural(n, "part"), support.MissingFile)
 	}

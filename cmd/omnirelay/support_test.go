@@ -21,7 +21,10 @@ func TestSupportBundleNamesANodeThatHangs(t *testing.T) {
 	var out strings.Builder
 	notes := &lockedText{}
 	code := run([]string{"support-bundle", filepath.Join(dir, "bundle.tar.gz"), "--cluster", dir, "--timeout", "1s"}, &out, notes)
-	for _, want := range []string{"collecting from the nodes", "node-2 has not answered yet; waiting up to 1s", "1 part could not be collected"} {
+	for _, want := range []string{
+		"collecting from the nodes", "node-2 has not answered yet; waiting up to 1s",
+		"warning: the archive has no data from nodes/node-2/: Get ", "1 part could not be collected",
+	} {
 		if code != 0 || !strings.Contains(notes.String(), want) {
 			t.Errorf("exit code %d, and the notes lack %q:\n%s", code, want, notes)
 		}

@@ -1,6 +1,6 @@
-// Package webproxy keeps calls between the processes of a service away from the web proxy in HTTP_PROXY and HTTPS_PROXY.
-// Such a proxy rarely reaches their addresses, and NO_PROXY rarely lists them. It is used only for an address that
-// accepts no direct connection.
+// Package webproxy keeps calls between the processes of a service, and from tools to nodes, away from the web proxy in
+// HTTP_PROXY and HTTPS_PROXY. Such a proxy rarely reaches their addresses, and NO_PROXY rarely lists them. It is used only for
+// an address that cannot be reached directly.
 package webproxy
 
 import (

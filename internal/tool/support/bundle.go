@@ -66,6 +66,23 @@ func (b *Bundle) Missing() int {
 	return len(b.missing)
 }
 
+// MissingDirectories returns a line with the reason for each directory that is missing as a whole, such as that of a node.
+func (b *Bundle) MissingDirectories() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.reasons("/")
+}
+
+// reasons returns a line for each missing part whose name ends with suffix. The caller must hold the mutex.
+func (b *Bundle) reasons(suffix string) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(b.missing)) {
+		if strings.HasSuffix(name, suffix) {
+			lines = append(lines, name+": "+strings.Join(strings.Fields(b.missing[name].Error()), " "))
+		}
+	}
+	return lines
+}
+
 var unsafeInName = regexp.MustCompile(`^[.]|[^A-Za-z0-9._-]`)
 
 // directory returns an unused directory below parent. The name may come from a node, so it cannot be trusted.
@@ -90,8 +107,8 @@ func (b *Bundle) Write(out io.Writer) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var missing strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(b.missing)) {
-		fmt.Fprintf(&missing, "%s: %s\n", name, strings.Join(strings.Fields(b.missing[name].Error()), " "))
+	for _, line := range b.reasons("") {
+		fmt.Fprintln(&missing, line)
 	}
 	b.files[MissingFile] = []byte(missing.String())
 
