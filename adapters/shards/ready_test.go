@@ -45,6 +45,8 @@ func fails(context.Context) error { return errors.New("broken") }
 // hangs returns no error, which must not count as a success.
 func hangs(ctx context.Context) error { <-ctx.Done(); return nil }
 
+func hangsAndFails(ctx context.Context) error { return errors.Join(hangs(ctx), fails(ctx)) }
+
 // release says what a worker's callbacks do. Either may be nil.
 type release struct {
 	gained, prepare loader
@@ -132,7 +134,7 @@ func TestABrokenReleaseIsNeverReadyAfterItsFirstLoad(t *testing.T) {
 		"Gained hangs":      {release{gained: hangs}, "still running"},
 		"Gained times out":  {release{gained: hangs, openTimeout: time.Second}, "Gained failed or timed out"},
 		"Prepare fails":     {release{prepare: fails}, "Prepare failed"},
-		"Prepare times out": {release{prepare: hangs}, "Prepare failed or timed out"},
+		"Prepare times out": {release{prepare: hangsAndFails}, "Prepare failed or timed out"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBothModes(t, 8, func(r *rollout) {
@@ -207,7 +209,7 @@ func TestThePrepareOfAnotherSetDoesNotCount(t *testing.T) {
 
 // An operator gives the spare worker a shard, and then cancels its load with a cordon of the shard.
 func TestACancelledLoadDoesNotCount(t *testing.T) {
-	for name, gained := range map[string]loader{"nil": hangs, "an error": func(ctx context.Context) error { return errors.Join(hangs(ctx), fails(ctx)) }} {
+	for name, gained := range map[string]loader{"nil": hangs, "an error": hangsAndFails} {
 		t.Run("Gained returns "+name, func(t *testing.T) {
 			inBothModes(t, 1, func(r *rollout) {
 				old := r.old()
