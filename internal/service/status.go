@@ -56,7 +56,9 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 			answer.ElectionWait = durationpb.New(g.Wait())
 		}
 		for _, n := range g.Nodes() {
-			answer.Nodes = append(answer.Nodes, withReachability(nodeProto(n, &st), g))
+			row := withReachability(nodeProto(n, &st), g)
+			row.Machine = health.MachineOf(g, n.Name)
+			answer.Nodes = append(answer.Nodes, row)
 		}
 		answer.Removed = g.RemovedNodes()
 		s.addScopes(g, answer)
