@@ -42,6 +42,21 @@ func TestMaintenanceCostsNoLease(t *testing.T) {
 	})
 	o.want(`^(example.com/leaderd:2 ?){3}$`, "kubectl get pods --selector app.kubernetes.io/name=leaderd -o 'jsonpath={..spec.containers[*].image}'")
 	o.await(omnirelay + "status")
+	tr.loseMajority()
+}
+
+// loseMajority checks that the counts of [traffic.measure] notice a lost lease.
+func (tr *traffic) loseMajority() {
+	tr.run("kubectl scale statefulset leaderd --replicas 1")
+	for _, name := range tr.members {
+		tr.until(func() error { return contains(tr.log(name), "lost\n") })
+	}
+	tr.run("kubectl scale statefulset leaderd --replicas 3")
+	tr.await(omnirelay + "mesh leaders audit --limit 1000 | grep EXPIRED | grep billing/")
+	if len(tr.expiries()) == 0 {
+		tr.Error("no expiry is counted after the loss of the majority")
+	}
+	tr.done(fmt.Sprintf("as a control, a lost majority has cost %d leaderships", len(tr.expiries())))
 }
 
 // checkPermissions checks that the job's account may use only its own objects, and that no other account may read the CA.
