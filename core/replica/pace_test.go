@@ -13,7 +13,8 @@ func TestOnlyABusyClusterRests(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct{ ttl, idle, commit, apply, rest time.Duration }{
 		"distant":          {core.DefaultTTL, 200 * ms, 390 * ms, 0, 0},
-		"keeping up":       {core.DefaultTTL, ms, 102 * ms, 0, 0},
+		"idle":             {core.DefaultTTL, ms, 2 * ms, 0, 0},
+		"a quick commit":   {core.DefaultTTL, ms, 12 * ms, 0, 20 * ms},
 		"busy":             {core.DefaultTTL, ms, 202 * ms, 0, 400 * ms},
 		"a short lease":    {200 * ms, ms, 102 * ms, 0, 200 * ms},
 		"only long leases": {time.Hour, ms, 202 * ms, 0, 400 * ms},

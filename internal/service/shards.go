@@ -72,9 +72,7 @@ func (s *Server) DeclareShards(ctx context.Context, r *controlpb.DeclareShardsRe
 // declareNext declares the shards of one command, unless inTime ends before their turn has come. A small set does not wait.
 func (s *Server) declareNext(ctx, inTime context.Context, r *controlpb.DeclareShardsRequest, read time.Duration) error {
 	if r.GetCount() > core.ShardBatch {
-		var shortestTTL time.Duration
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { shortestTTL = g.ShortestTTL() })
-		done, ok := s.shards.pace.await(inTime, read, shortestTTL)
+		done, ok := s.shards.pace.await(inTime, read)
 		if !ok {
 			return nil
 		}
