@@ -32,6 +32,7 @@ var rawReaders = map[string]string{
 	"internal/legacy/format2/":          "a node's data",
 	"internal/tool/backup/":             "backups, which are binary and have their own limits",
 	"internal/base/inputfile/":          "it is the reader",
+	"internal/node/heaptrim/limit.go":   "/proc and cgroups",
 	"internal/node/nodeconfig/place.go": "the note that leaderd migrate wrote",
 	"internal/witness/kernel_linux.go":  "/proc",
 	"internal/testcluster/":             "certificates that it issued in memory",

@@ -1,12 +1,14 @@
-// Package heaptrim returns unused memory to the operating system while a process is quiet.
+// Package heaptrim fits the heap to a node's work: it collects less often while the process is busy, and returns unused memory to
+// the operating system while it is quiet.
 //
-// Go lets the heap grow to twice its live size, which keeps a burst of elections cheap. A node that allocates little
-// gains nothing from that room, but would keep it for good.
+// Go lets the heap grow to twice its live size. In a burst of elections, that means a collection every few seconds, and each delays
+// renewals on a node that is short of CPU time. A node that allocates little gains nothing from that room, but would keep it for good.
 package heaptrim
 
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -21,35 +23,58 @@ const (
 	minGrowth, growthShare = 2 << 20, 8
 )
 
-// Run trims the heap until ctx ends. It does nothing if the operator has set GOGC.
+// Run manages the heap until ctx ends. It does nothing if the operator has set GOGC. The runtime itself keeps to GOMEMLIMIT.
 func Run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	t := trimmer{read: readHeap, trim: debug.FreeOSMemory}
-	for ticks := time.Tick(interval); ; {
+	r := newRoom(readHeap, func() uint64 { return memoryLimit("/") }, func(percent int) { debug.SetGCPercent(percent) })
+	defer debug.SetGCPercent(usualPercent)
+	collected := afterCollection()
+	for trims, steps := time.Tick(interval), time.Tick(roomInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticks:
+		case <-trims:
 			t.step()
+		case <-steps:
+			r.step()
+		case <-collected:
+			collected = afterCollection()
+			r.fit()
 		}
 	}
+}
+
+// afterCollection returns a channel that is closed after the next garbage collection.
+func afterCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, done) // an object without a pointer could share its block
+	return done
 }
 
 // heap holds sizes in bytes.
 type heap struct {
 	allocated uint64 // since the process started
 	held      uint64 // not returned to the operating system
+	live      uint64 // at the latest collection, with the stacks and globals that it scanned
 }
 
 func readHeap() heap {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 	}
 	metrics.Read(s)
-	return heap{allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() + s[2].Value.Uint64() + s[3].Value.Uint64()}
+	sum := func(samples []metrics.Sample) (bytes uint64) {
+		for _, sample := range samples {
+			bytes += sample.Value.Uint64()
+		}
+		return bytes
+	}
+	return heap{allocated: sum(s[:1]), held: sum(s[1:4]), live: sum(s[4:])}
 }
 
 type trimmer struct {

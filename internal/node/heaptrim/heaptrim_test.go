@@ -1,6 +1,9 @@
 package heaptrim
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+)
 
 func TestOnlyAQuietHeapThatHasGrownIsTrimmed(t *testing.T) {
 	const live = 80 << 20
@@ -30,7 +33,8 @@ func TestOnlyAQuietHeapThatHasGrownIsTrimmed(t *testing.T) {
 }
 
 func TestTheRuntimeHasTheMetrics(t *testing.T) {
-	if h := readHeap(); h.held == 0 {
+	runtime.GC()
+	if h := readHeap(); h.allocated == 0 || h.held == 0 || h.live == 0 {
 		t.Errorf("got %+v", h)
 	}
 }
