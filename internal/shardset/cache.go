@@ -74,10 +74,10 @@ func (c *Cache) catchUp(state *logpb.State) {
 
 // rebuild summarizes the outdated sets.
 func (c *Cache) rebuild(scopes []*logpb.Scope) {
-	specs := map[string][]Declared{}
-	for _, scope := range scopes {
+	members := map[string][]int32{} // as indexes, because a cold start repeats this for every declaration
+	for i, scope := range scopes {
 		if name, _, ok := split(scope.Spec.Id); ok && (c.sets == nil || c.outdated[name]) {
-			specs[name] = append(specs[name], Declared{scope.Spec.Id, scope.Spec.Labels[LabelCount], scope.OnDemand || scope.DeclaredBy != ""})
+			members[name] = append(members[name], int32(i))
 		}
 	}
 	if c.sets == nil {
@@ -87,7 +87,12 @@ func (c *Cache) rebuild(scopes []*logpb.Scope) {
 		delete(c.sets, name)
 	}
 	c.outdated = map[string]bool{}
-	for name, set := range specs {
+	for name, indexes := range members {
+		set := make([]Declared, len(indexes))
+		for n, i := range indexes {
+			scope := scopes[i]
+			set[n] = Declared{scope.Spec.Id, scope.Spec.Labels[LabelCount], scope.OnDemand || scope.DeclaredBy != ""}
+		}
 		s := Summarize(set)
 		if c.sets[name] = s; Unlabelled(s) && s.Scopes != extent(s.Ranges) {
 			c.outdated[name] = true // the count rises if the configuration takes a stray over, and no record shows that

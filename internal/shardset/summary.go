@@ -73,7 +73,7 @@ func StatedCount(scope, label string) int {
 
 // Summarize describes the scopes of one set, which may be in any order.
 func Summarize(scopes []Declared) *controlpb.ShardSummary {
-	var numbers []uint32
+	numbers := make([]uint32, 0, len(scopes))
 	first, byMember := map[int]string{}, map[uint32]bool{} // by stated count; by shard
 	for _, scope := range scopes {
 		n, ok := Number(scope.ID)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -104,13 +105,22 @@ func decodeSummary(e entry) (summary, error) {
 	}, nil
 }
 
+// scratch holds the buffers of [encodeBlocks], which are several times as large as its result.
+type scratch struct {
+	plain, compressed []byte
+	hashes            []uint32
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
 // encodeBlocks splits consecutive records into blocks.
 func encodeBlocks(records []*core.Record) (blocks []block) {
-	var plain, one []byte
-	var hashes []uint32
+	s := scratches.Get().(*scratch)
+	defer scratches.Put(s)
+	var one []byte
 	for len(records) > 0 {
 		b := block{summary: summary{first: records[0].Seq, minWallNs: math.MaxInt64, maxWallNs: math.MinInt64}}
-		plain, hashes = plain[:0], hashes[:0]
+		plain, hashes := s.plain[:0], s.hashes[:0]
 		for n := 0; len(records) > 0 && n < blockRecords && len(plain) < blockBytes; n, records = n+1, records[1:] {
 			r := records[0]
 			one = appendRecord(one[:0], r)
@@ -122,7 +132,8 @@ func encodeBlocks(records []*core.Record) (blocks []block) {
 		for _, h := range slices.Compact(hashes) {
 			b.terms = order.AppendUint32(b.terms, h)
 		}
-		b.body = append([]byte{blockTag}, s2.EncodeBetter(nil, plain)...)
+		*s = scratch{plain, s2.EncodeBetter(s.compressed, plain), hashes}
+		b.body = append([]byte{blockTag}, s.compressed...)
 		b.size = len(b.body)
 		blocks = append(blocks, b)
 	}
