@@ -110,7 +110,8 @@ func (r *Replica) followAssignments() {
 
 // followReports has unmet assignments looked at soon after a worker has opened shards, which admits more.
 func (r *Replica) followReports(commands []*logpb.Command) {
-	if r.env.TermOpen && r.env.Registry.UnmetAssignments() > 0 && slices.ContainsFunc(commands, reportsOpened) {
+	reports := func(c *logpb.Command) bool { return len(c.GetResign().GetOpened()) > 0 }
+	if r.env.TermOpen && r.env.Registry.UnmetAssignments() > 0 && slices.ContainsFunc(commands, reports) {
 		r.duties.assignments.at = min(r.duties.assignments.at, r.env.Now.Add(electPause))
 	}
 }

@@ -23,8 +23,6 @@ type requestTable struct {
 	queue    []*logpb.Command // to be proposed by this registrar
 	queued   map[string]bool  // by request id: in queue, or in the log but not applied
 	retryDue core.Time
-	// gatherUntil is when an entry that has only reports may follow the previous one; see gather.go.
-	gatherUntil core.Time
 }
 
 type pendingRequest struct {
@@ -42,7 +40,15 @@ type waiter struct {
 }
 
 func newRequestTable() requestTable {
-	return requestTable{byID: map[string]*pendingRequest{}, queued: map[string]bool{}, retryDue: core.Never, gatherUntil: core.MinTime}
+	return requestTable{byID: map[string]*pendingRequest{}, queued: map[string]bool{}, retryDue: core.Never}
+}
+
+// proposalDue returns when the waiting commands must be proposed.
+func (r *Replica) proposalDue() core.Time {
+	if len(r.requests.queue) > 0 {
+		return core.MinTime
+	}
+	return core.Never
 }
 
 // retryNow has everything that waits sent to the new registrar at once.
@@ -219,12 +225,6 @@ func (r *Replica) propose() {
 		return
 	}
 	r.holdBack()
-	if r.env.Now < r.proposalDue() {
-		return
-	}
-	if slices.ContainsFunc(r.requests.queue, reportsOpened) {
-		r.requests.gatherUntil = r.env.Now.Add(gatherTime)
-	}
 	for len(r.requests.queue) > 0 {
 		n := batchLength(r.requests.queue)
 		batch := r.requests.queue[:n]
