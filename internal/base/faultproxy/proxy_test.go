@@ -315,7 +315,7 @@ func TestForgetSilencesOnlyTheExistingConnections(t *testing.T) {
 		if conns[i], err = net.Dial("tcp", p.Address()); err != nil {
 			t.Fatal(err)
 		}
-		defer conns[i].Close()
+		defer func() { _ = conns[i].Close() }()
 		if err := ask(conns[i], "new", time.Minute); err != nil {
 			t.Fatal(err)
 		}

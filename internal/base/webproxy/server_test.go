@@ -110,7 +110,7 @@ func (w way) dial(ctx context.Context, name string, posts *atomic.Int32) (net.Co
 	}
 	near, far := net.Pipe()
 	go func() {
-		defer far.Close()
+		defer func() { _ = far.Close() }()
 		for in := bufio.NewReader(far); w.health != hangsUp; {
 			r, err := http.ReadRequest(in)
 			if err != nil {
