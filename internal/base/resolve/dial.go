@@ -62,9 +62,9 @@ func (c *cache) dialer(dial DialFunc) DialFunc {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
 		_, port, _ := net.SplitHostPort(address)
-		return firstConnection(ctx, mixFamilies(ips), func(ctx context.Context, ip netip.Addr) (net.Conn, error) {
+		return FirstConnection(ctx, ips, func(ctx context.Context, ip netip.Addr) (net.Conn, error) {
 			return dial(ctx, network, net.JoinHostPort(ip.String(), port))
-		})
+		}, func(spare net.Conn) { _ = spare.Close() })
 	}
 }
 
@@ -77,12 +77,14 @@ func mixFamilies(ips []netip.Addr) []netip.Addr {
 	return slices.Concat(ips[:1], ips[other:other+1], ips[1:other], ips[other+1:])
 }
 
-// firstConnection tries the next address whenever one fails or is slow. If all fail, it returns the first error.
-func firstConnection(ctx context.Context, ips []netip.Addr, dial func(context.Context, netip.Addr) (net.Conn, error)) (net.Conn, error) {
+// FirstConnection tries the next address whenever one fails or is slow. If all fail, it returns the first error. It passes any
+// connection that comes too late to discard.
+func FirstConnection[C any](ctx context.Context, ips []netip.Addr, dial func(context.Context, netip.Addr) (C, error), discard func(C)) (none C, _ error) {
 	type result struct {
-		conn net.Conn
+		conn C
 		err  error
 	}
+	ips = mixFamilies(ips)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results, returned := make(chan result), make(chan struct{})
@@ -93,7 +95,7 @@ func firstConnection(ctx context.Context, ips []netip.Addr, dial func(context.Co
 		case results <- result{conn, err}:
 		case <-returned:
 			if err == nil {
-				_ = conn.Close()
+				discard(conn)
 			}
 		}
 	}
@@ -113,5 +115,5 @@ func firstConnection(ctx context.Context, ips []netip.Addr, dial func(context.Co
 		case <-slow:
 		}
 	}
-	return nil, first
+	return none, first
 }

@@ -32,6 +32,8 @@ var (
 // Name is a host name that resolves to 127.0.0.1.
 type Name struct {
 	Host string
+	// TwoAddresses puts 127.0.0.2 before that address.
+	TwoAddresses atomic.Bool
 
 	mu      sync.Mutex
 	held    chan struct{} // closed when the name server answers again; nil while it does
@@ -115,8 +117,12 @@ func answer(query []byte) []byte {
 	}
 	n.(*Name).awaitTurn()
 	if query[at+2] == typeA {
-		reply[7] = 1
-		reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 30, 0, 4, 127, 0, 0, 1)
+		if reply[7] = 1; n.(*Name).TwoAddresses.Load() {
+			reply[7] = 2
+		}
+		for last := reply[7]; last > 0; last-- {
+			reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 30, 0, 4, 127, 0, 0, last)
+		}
 	}
 	return reply
 }
