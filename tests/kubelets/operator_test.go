@@ -158,6 +158,8 @@ func (o *operator) runJob() (succeeded bool, log string) {
 	if created == nil {
 		o.Fatal("the recipe has created no job")
 	}
+	// Otherwise the CronJob would delete the job with its next run.
+	o.run("kubectl patch job " + created[1] + ` --type merge --patch '{"metadata": {"ownerReferences": null}}'`)
 	outcome := o.await("kubectl get job " + created[1] + " -o 'jsonpath={.status.conditions[*].type}' | grep -E 'Complete|Failed'")
 	return strings.Contains(outcome, "Complete"), o.run("kubectl logs --tail 100 --selector job-name=" + created[1])
 }

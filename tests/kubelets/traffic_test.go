@@ -90,7 +90,7 @@ func (tr *traffic) awaitServed() {
 
 // expiries lists the leaderships that have expired, apart from those whose end a witness has reported.
 func (tr *traffic) expiries() (lines []string) {
-	for line := range strings.Lines(tr.run(omnirelay + "mesh leaders audit --limit 100000")) {
+	for line := range strings.Lines(tr.run(omnirelay + "mesh leaders audit --limit 100000 2> audit.errors")) { // a note could split a line
 		if strings.Contains(line, " EXPIRED ") && !strings.Contains(line, "process-exited") {
 			lines = append(lines, line)
 		}
