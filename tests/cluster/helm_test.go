@@ -305,6 +305,8 @@ func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
 		"certificates.enabled=true,certificates.lifetime=5m": "at least 6m",
 		"certificates.lifetime=1y":                           "lifetime",
 		"mode=restore":                                       "mode",
+		"storage.size=1GB":                                   "size",
+		"resources.limts.memory=1Gi":                         "limts",
 		"sharded=a,members={a-worker}":                       "remove it from members",
 		"globalControl=nobody":                               "globalControl",
 		"witness=true":                                       "from Kubernetes 1.29",

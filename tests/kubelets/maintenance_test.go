@@ -22,6 +22,7 @@ func TestMaintenanceCostsNoLease(t *testing.T) {
 
 	workload := o.recipe("docs/operate/mesh.md", "Kubernetes service accounts")
 	o.write("workloads.yaml", workload[0])
+	o.want(`the namespace "shop" .* does not exist`, "{ "+strings.TrimSpace(workload[1])+"; } 2>&1 || true")
 	o.run("kubectl create namespace shop", shop+"create serviceaccount billing", workload[1])
 	_, example, _ := strings.Cut(o.recipe(helmPage, "The example application")[0], "docker push example.com/orders:1\n")
 	o.want(`\norders-\S+$`, example)

@@ -29,6 +29,10 @@ data:
   {{- $_ := set $configMaps .namespace (append (get $configMaps .namespace | default list) .name) }}
 {{- end }}
 {{- range $namespace, $names := $configMaps }}
+  {{- /* Helm would fail only after it has changed the other objects. With helm template, the first lookup finds nothing. */}}
+  {{- if and (lookup "v1" "ConfigMap" $.Release.Namespace "kube-root-ca.crt") (not (lookup "v1" "Namespace" "" $namespace)) }}
+    {{- fail (printf "workloads: the namespace %q for the config map %q does not exist; create it, or remove the entry" $namespace (first $names)) }}
+  {{- end }}
   {{- $roles = append $roles (dict "namespace" $namespace "name" (print $name "." $.Release.Namespace) "resource" "configmaps" "names" $names
     "verbs" (list "create" "patch")) }}
 {{- end }}
