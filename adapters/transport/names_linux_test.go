@@ -17,7 +17,7 @@ func TestOnlyHTTP3PassesASilentAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	defer func() { _ = silent.Close() }()
 	tried := make(chan error, 1)
 	go func() { _, _, err := silent.ReadFrom(make([]byte, 2048)); tried <- err }()
 	c := s.channel(func(o *ChannelOptions) { o.Prefer, o.Address = OnlyHTTP3, name.In(s.address) })
