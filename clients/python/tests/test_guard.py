@@ -94,6 +94,25 @@ with contextlib.closing(Marks(".").admit("a", 7)):
         self.assertEqual(self.python(source).expect("successor: (.*)")[1], "None")
 
 
+class ExitTest(Case):
+    def test_a_response_does_not_wait_for_a_thread_that_the_exit_has_stopped(self) -> None:
+        source = """
+import threading, wsgiref.util
+from leadership.guard import WSGIGuard
+request = {"HTTP_LEADERSHIP_SCOPE": "a", "HTTP_LEADERSHIP_FENCE": "7"}
+wsgiref.util.setup_testing_defaults(request)
+body = WSGIGuard(lambda environ, start: [], scope=lambda environ: "a", marks=".")(request, print)
+body.close()
+(holder := threading.Thread(target=body._client._lock.acquire)).start()
+holder.join()
+class Last:
+    def __del__(self): self.body = None; print("exited", flush=True)
+last = Last()
+last.body, body = body, None
+"""
+        self.python(source).expect("exited")
+
+
 class ASGITest(WSGITest):
     def call(self, headers: Headers, path: str = "/a", during: Callable[[], object] = int) -> tuple[int, Any]:
         async def app(scope: Any, receive: Any, send: Any) -> None:

@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -117,4 +118,7 @@ class _Response:
             if hasattr(body, "close"):
                 body.close()
 
-    __del__ = close  # for middleware that drops the response without closing it
+    def __del__(self) -> None:
+        """Close a response that middleware has dropped. At exit, the watcher may have been stopped while it held a lock."""
+        if not sys.is_finalizing():
+            self.close()
