@@ -9,7 +9,7 @@ import (
 
 // exemption is a case in which ElectionSLA does not count a scope's time without a leader. It has one of the functions.
 type exemption struct {
-	// allowedBy is the sentence of docs/start/guarantees.md that tells users about it.
+	// allowedBy is the sentence of docs/reference/guarantees.md that tells users about it.
 	allowedBy string
 	// run reports whether a whole run is exempt.
 	run func(s *Scenario) bool

@@ -20,7 +20,7 @@
 //
 //  1. Write a method of nemesis, name it in faults, describe it in cmd/simrun/faults.go, and end the fault with lasting.
 //  2. If it may delay elections, make checks_health.go notice it. Liveness is checked only for healthy parts of the world.
-//     Each exemption of ElectionSLA is in checks_exemptions.go, and must quote docs/start/guarantees.md.
+//     Each exemption of ElectionSLA is in checks_exemptions.go, and must quote docs/reference/guarantees.md.
 //  3. Add it to a feature. To hit a brief moment, wait for it as nemesis_triggers.go does.
 //
 // # Add a property

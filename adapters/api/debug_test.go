@@ -29,7 +29,7 @@ func TestOnlyAdministratorsMayDebug(t *testing.T) {
 			st.client(http2, st.pair(st.authority.IssueClient(transport.RoleOperate))): http.StatusForbidden,
 			st.client(http2, st.pair(st.authority.IssueMember("worker"))):              http.StatusForbidden,
 		}
-		page := readFile(t, "docs/operate/monitoring.md")
+		page := readFile(t, "docs/operate/support.md")
 		for _, rt := range st.server.debugRoutes() {
 			for caller, want := range callers {
 				if resp, text := st.do(caller, http.MethodGet, rt.path, nil, nil); resp.StatusCode != want {

@@ -12,7 +12,7 @@ func TestTheExampleIsTheProgramOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/build/shards.md")
+	page, err := os.ReadFile("../../docs/build/routing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

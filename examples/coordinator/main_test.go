@@ -16,18 +16,18 @@ func TestTheGuideQuotesThisProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/build/shards.md")
+	page, err := os.ReadFile("../../docs/build/coordinators.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n### Balancing\n")
+	_, section, _ := strings.Cut(string(page), "\n## Balancing\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	if !strings.Contains(section, ".Coordinate(") || !strings.Contains(section, "shards.Balance(") {
-		t.Error("Balancing in docs/build/shards.md does not show the calls to Coordinate and Balance")
+		t.Error("Balancing in docs/build/coordinators.md does not show the calls to Coordinate and Balance")
 	}
 	for _, block := range strings.Split(section, "```go\n")[1:] {
 		if code, _, _ := strings.Cut(block, "```"); !strings.Contains(string(program), code) {
-			t.Errorf("the code under Balancing in docs/build/shards.md is not part of main.go:\n%s", code)
+			t.Errorf("the code under Balancing in docs/build/coordinators.md is not part of main.go:\n%s", code)
 		}
 	}
 	if lines := strings.Count(string(program), "\n"); lines >= 200 {

@@ -27,7 +27,7 @@ func TestPagesWorkWhenPasted(t *testing.T) {
 	for _, page := range []string{"sdk", "shards", "fencing"} {
 		programs[page] = harness.Compile(t, printed("docs/build/"+page+".md", "go"))
 	}
-	programs["routing"] = harness.Compile(t, printed("docs/build/shards.md", "go", "hello from process"))
+	programs["routing"] = harness.Compile(t, printed("docs/build/routing.md", "go"))
 	if err := os.Symlink(filepath.Dir(harness.Omnirelay().Path), filepath.Join(home, "bin")); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// placer types the commands of docs/build/shards.md.
+// placer types the commands of docs/operate/moving.md.
 type placer struct {
 	t       *testing.T
 	cluster string // the path of the cluster file

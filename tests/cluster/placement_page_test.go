@@ -22,7 +22,7 @@ func TestAScriptCoordinatesAClusterFromInit(t *testing.T) {
 	}
 	d.awaitHealth()
 	d.run("./omnirelay mesh scopes declare shard/orders/0007 --cluster cluster.json")
-	script := block(t, contents(t, "docs/build/shards.md"), "export OMNIRELAY_CLUSTER=")
+	script := block(t, contents(t, "docs/build/coordinators.md"), "export OMNIRELAY_CLUSTER=")
 	out := d.run("PATH=$PWD:$PATH; exec 2>&1\n" + script)
 	if !strings.Contains(out, "1 of 1 assignment changed") || !strings.Contains(out, "is not met (absent: ") {
 		t.Errorf("the script printed:\n%s", out)

@@ -80,7 +80,7 @@ func TestSystemdRunsTheNode(t *testing.T) {
 	if status := m.property("leaderd", "ExecMainStatus"); status != "3" {
 		t.Errorf("a halted node exited with %s", status)
 	}
-	bundle := command(t, contents(t, "docs/operate/monitoring.md"), "sudo omnirelay support-bundle")
+	bundle := command(t, contents(t, "docs/operate/support.md"), "sudo omnirelay support-bundle")
 	m.run("tar -tf $(unset OMNIRELAY_CLUSTER; " + bundle + ") | grep local/leaderd-0/halted.json")
 }
 

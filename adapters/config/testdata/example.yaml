@@ -55,7 +55,7 @@ mesh:
       #   accessKey: mesh # or accessKeyFile, which is reloaded
       #   secretKeyFile: s3-secret
 
-    # The oldest audit records are dropped at either limit. See docs/operate/monitoring.md.
+    # The oldest audit records are dropped at either limit. See docs/operate/audit.md.
     audit:
       maxSize: 384MiB
       maxAge: off
@@ -133,7 +133,7 @@ mesh:
       level: info
       format: auto
 
-  # Optional membership and failure detection. See docs/operate/monitoring.md.
+  # Optional membership and failure detection. See docs/operate/gossip.md.
   gossip:
     enabled: true
     listen: 127.0.0.1:7414       # required
