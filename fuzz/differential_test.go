@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -253,8 +254,8 @@ type outcome struct {
 // be said in JSON.
 func (s *site) compare(t *testing.T, who string, o operation, data []byte) (told outcome, compared bool) {
 	t.Helper()
-	request := dynamicpb.NewMessage(o.in)
-	if proto.Unmarshal(data, request) != nil || !s.prepare(request) {
+	request := o.decode(t, data)
+	if request == nil || !s.prepare(request) {
 		return outcome{}, false
 	}
 	httpRequest := s.jsonRequest(t, who, o, request)
@@ -270,6 +271,23 @@ func (s *site) compare(t *testing.T, who string, o operation, data []byte) (told
 		t.Fatalf("%s %v\ngRPC %+v\nHTTP %+v", o.grpc, request, byGRPC, byHTTP)
 	}
 	return byGRPC, true
+}
+
+// decode returns nil if data is no request. It uses the generated type, as a node does, because the decoder of dynamic
+// messages panics on a map entry that repeats its key with another wire type.
+func (o operation) decode(t *testing.T, data []byte) *dynamicpb.Message {
+	t.Helper()
+	generated, err := protoregistry.GlobalTypes.FindMessageByName(o.in.FullName())
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoded := generated.New().Interface()
+	if proto.Unmarshal(data, decoded) != nil {
+		return nil
+	}
+	request := dynamicpb.NewMessage(o.in)
+	proto.Merge(request, decoded)
+	return request
 }
 
 // prepare names what a node would name at random, and keeps a request from waiting for
