@@ -44,7 +44,7 @@ var sections = []section{
 	{"Access", "See [security.md](../operate/security.md) for roles and grants, and [fencing.md](../build/fencing.md#signed-tokens) for signed tokens.", "access tokens control"},
 	{"Limits", "Requests beyond a limit are refused.", "limits streams"},
 	{"Metrics and logs", "See [metrics.md](metrics.md) for the metrics.", "metrics log"},
-	{"Gossip", "These keys are under `mesh.gossip`. Without that block, the node does not gossip. See [Gossip](../operate/monitoring.md#gossip).", "gossip"},
+	{"Gossip", "These keys are under `mesh.gossip`. Without that block, the node does not gossip. See [Gossip](../operate/gossip.md).", "gossip"},
 }
 
 // description is what the structs do not say about a setting.
@@ -78,7 +78,7 @@ var descriptions = map[string]description{
 	"formationWindow":                    {meaning: "The longest wait for `formationMembers`. The wait is repeated whenever no candidate is left. At the default value, a [short lease](../build/failover.md) cuts a repeated wait to a fifth of its TTL, and a lock, a job or a candidate for a single scope skips it."},
 	"rebalanceInterval":                  {meaning: "The time between rounds of automatic rebalancing, 10ms to 1h."},
 	"snapshotEntries":                    {meaning: "How many log entries accumulate before a snapshot is taken. About 65,000 audit records also cause one."},
-	"audit.maxSize":                      {meaning: "The most space that the [audit trail](../operate/monitoring.md#audit-trail) takes, on each node or in the external store. The oldest records are dropped first.", preset: "`%v`; `64MiB` with etcd, Redis or S3"},
+	"audit.maxSize":                      {meaning: "The most space that the [audit trail](../operate/audit.md) takes, on each node or in the external store. The oldest records are dropped first.", preset: "`%v`; `64MiB` with etcd, Redis or S3"},
 	"audit.maxAge":                       {meaning: "The age at which audit records are dropped, at least 1s. For example, `2160h` is 90 days.", preset: "`off`"},
 	"registry.store":                     {meaning: "Where the registry is stored: `raft` (on the nodes), `etcd`, `postgres`, `redis` or `s3`."},
 	"registry.etcd.endpoints":            {meaning: "The etcd URLs, either all `http` or all `https`."},
@@ -132,7 +132,7 @@ var descriptions = map[string]description{
 	"scopes[].failover":                  {meaning: "With `lease`, a successor waits until the old lease has expired or a witness reports the exit. With `fast`, it is elected as soon as the leader is suspected, and only fencing stops the old leader. See [Failover](../build/failover.md).", preset: "`lease`"},
 	"shards":                             {meaning: "Sets of scopes named `shard/<namespace>/<id>`."},
 	"scopes[].zones.label":               {meaning: "The label of a process that names its zone.", preset: "`zone`"},
-	"scopes[].zones.order":               {meaning: "Up to 16 preferred zones, best first. Like `preferred` and `failover`, the `zones` settings apply only when the scope is first declared. See [Placement](../build/shards.md)."},
+	"scopes[].zones.order":               {meaning: "Up to 16 preferred zones, best first. Like `preferred` and `failover`, the `zones` settings apply only when the scope is first declared. See [Zones](elections.md#zones)."},
 	"scopes[].zones.spread":              {meaning: "Spreads each family of scopes evenly over the zones in `order`, or over all zones without it."},
 	"scopes[].zones.stableFor":           {meaning: "How long a process in a recovered zone must be responsive before leaders return to it, up to 24h.", preset: "`30s`"},
 	"shards[].zones.label":               {meaning: "As for `scopes`.", preset: "`zone`"},

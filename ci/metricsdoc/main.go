@@ -68,7 +68,7 @@ the outage after a leader's death begins when another process, such as a status 
 // sections are the tables of the page. A metric belongs to the last one whose prefix it has.
 var sections = []struct{ prefix, heading string }{
 	{"mesh_leadership_", "## Elections, nodes and API"},
-	{"mesh_leadership_audit_", "## Audit trail\n\nThese metrics describe the stored [audit trail](../operate/monitoring.md#audit-trail): the node's own file, or the trail in the external store."},
+	{"mesh_leadership_audit_", "## Audit trail\n\nThese metrics describe the stored [audit trail](../operate/audit.md): the node's own file, or the trail in the external store."},
 	{"mesh_leadership_job_", "## Jobs\n\nThese metrics describe the latest runs of [jobs](../build/jobs.md). They remain after the job's idle scope was removed."},
 	{"mesh_leadership_store_", "## External store\n\nThese metrics exist only if `registry.store` is not `raft`."},
 	{"mesh_gossip_", "## Gossip\n\nThese metrics are 0 on a node that does not gossip."},
