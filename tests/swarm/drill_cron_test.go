@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 const cronPeriod = time.Minute
@@ -19,10 +20,12 @@ var cronJob = subject{"scope", "job/report"}
 type cron struct {
 	stopped, failing atomic.Bool
 	successes        atomic.Int64
+	clock            *wallclock.Stepped
 }
 
 func (d *drill) startCron(r *rand.Rand) *cron {
-	k, p := &cron{}, d.newMember(r, "cron", "cron")
+	p := d.newMember(r, "cron", "cron")
+	k := &cron{clock: p.clock.Stepped}
 	d.startMember(p, func(c *client.Client) error {
 		for ; p.ctx.Err() == nil; pause(p.ctx, time.Until(time.Now().Truncate(cronPeriod).Add(cronPeriod+7*time.Second))) {
 			if k.stopped.Load() {

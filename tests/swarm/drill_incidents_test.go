@@ -92,6 +92,7 @@ var incidents = []incident{
 	{name: "a leader restarts while clocks are behind", hits: aService, raises: failoverAlerts, do: blow.restartUnderSlowClocks},
 	{name: "the leader dies while clocks are ahead", hits: aService, raises: scopeAlerts, do: blow.dieUnderFastClocks, sudden: true},
 	{name: "a disk is full", hits: aDisk, raises: "disk-full", do: blow.fillDisk, needsNodes: true},
+	{name: "the job runs while clocks are ahead", hits: theJob, raises: jobAlerts + "job-blocked", do: blow.blockJob, needsNodes: true},
 }
 
 // A blow is one occurrence of an incident.

@@ -3,12 +3,15 @@
 package swarm
 
 import (
+	"context"
 	"strings"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // This file has the incidents of wrong clocks and full disks.
@@ -63,6 +66,26 @@ func (b blow) restartUnderSlowClocks() {
 func (b blow) dieUnderFastClocks() {
 	defer b.d.stepWriters(time.Hour)()
 	b.die()
+}
+
+// blockJob records a period of the next hour. It blocks the job until an operator forgets the schedule.
+func (b blow) blockJob() {
+	step := func(by time.Duration) {
+		for _, n := range b.d.cluster.Nodes {
+			n.Wall.Step(by)
+		}
+		b.d.cron.clock.Step(by)
+	}
+	step(time.Hour)
+	b.d.awaitSuccess()
+	b.d.awaitSuccess() // the first run may have begun before the step
+	step(-time.Hour)
+	b.expect("job-blocked", heardWithin+b.d.plan.scrapeEvery)
+	time.Sleep(b.lasts)
+	b.d.ask(b.r, "forget", func(ctx context.Context, c *client.Client, id string) error {
+		_, err := controlpb.NewLeadershipJobKeyServiceClient(c).ForgetKey(ctx, &controlpb.ForgetKeyRequest{RequestId: id, Scope: cronJob.name, Schedule: "1m"})
+		return err
+	})
 }
 
 func (b blow) fillDisk() {

@@ -227,7 +227,7 @@ func (d *drill) judgeRisksAndJobs(s *sight) {
 			d.requireTile(s, c.what, "Voters missing")
 		case c.hits == aCertificate && s.during(c.from+heardWithin, c.repaired):
 			d.requireAlarm(s, c.what, s.fires("CallerCertificatesExpire"))
-		case c.hits == theJob && s.during(c.from+heardWithin+d.plan.scrapeEvery, c.repaired):
+		case c.hits == theJob && c.expected == "" && s.during(c.from+heardWithin+d.plan.scrapeEvery, c.repaired):
 			d.requireAlarm(s, c.what, s.names(cronJob) || d.plan.leaderSeries == 0 && s.names(subject{}, health.JobProblems))
 		}
 	}
