@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"runtime/debug"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
@@ -20,6 +23,7 @@ import (
 
 // startFleetZone starts workers that cost the nodes as much as routing ones do, but keep no routes and take no calls.
 func (r *meshRole) startFleetZone() {
+	debug.SetGCPercent(400) // on a full core, the workers would lose leases whatever the nodes do
 	r.status.Served = make([]byte, r.Shards)
 	certificates := value(transport.LoadCertificates(r.TLS, nil))
 	for i := range r.Workers {
@@ -68,24 +72,24 @@ func (w *fleetWorker) holdsLease() bool {
 type routelessConn struct{ client.Conn }
 
 func (c routelessConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
-	s, err := c.Conn.NewStream(ctx, d, method, o...)
-	if err == nil && method == controlpb.LeadershipRouteService_FollowRoutes_FullMethodName {
-		s = routelessStream{s}
+	if method == controlpb.LeadershipRouteService_FollowRoutes_FullMethodName {
+		o = append(slices.Clip(o), grpc.ForceCodecV2(routelessCodec{encoding.GetCodecV2("proto")}))
 	}
-	return s, err
+	return c.Conn.NewStream(ctx, d, method, o...)
 }
 
-type routelessStream struct{ grpc.ClientStream }
+type routelessCodec struct{ encoding.CodecV2 }
 
-// RecvMsg keeps only the numbers and flags of a batch.
-func (s routelessStream) RecvMsg(m any) error {
-	var raw emptypb.Empty
-	if err := s.ClientStream.RecvMsg(&raw); err != nil {
-		return err
-	}
+// Unmarshal keeps only the numbers and flags of a batch.
+func (routelessCodec) Unmarshal(data mem.BufferSlice, m any) error {
+	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
 	var kept []byte
-	for b := raw.ProtoReflect().GetUnknown(); len(b) > 0; {
+	for b := buffer.ReadOnlyData(); len(b) > 0; {
 		_, kind, n := protowire.ConsumeField(b)
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
 		if kind != protowire.BytesType {
 			kept = append(kept, b[:n]...)
 		}
