@@ -70,8 +70,8 @@ func TestAFallbackIsTriedLastAndEndsNoConnection(t *testing.T) {
 		want("a:7 b:7 10.0.0.1:7", "a:7")
 
 		r.begin("10.0.0.1:7", abort)
-		r.learn(announced, "a:7", "10.0.0.1:7") // the peer's second connection
 		r.succeeded()
+		r.learn(announced, "a:7", "10.0.0.1:7") // the peer's second connection
 		r.learn(announced, "a:7", "10.0.0.2:7")
 		want("a:7 b:7 10.0.0.2:7 10.0.0.1:7", "10.0.0.1:7")
 		time.Sleep(fallbacksLast)
@@ -177,6 +177,32 @@ func TestNodesFindAPeerThatTheirDNSHasLost(t *testing.T) {
 				p.move(random, ids[0], ids[1:2+random.IntN(2)], move)
 				p.wantConnected(move + 1)
 				time.Sleep(time.Duration(random.Int64N(int64(2 * fallbacksLast))))
+			}
+		})
+	}
+}
+
+// Behind NAT or a proxy, a fallback can drop packets. A peer that restarts must not wait for the attempt there to time out.
+func TestASilentFallbackDoesNotDelayAPeerThatReturns(t *testing.T) {
+	for down := connectTimeout / 10; down < 3*connectTimeout; down += connectTimeout / 3 {
+		virtual.Run(t, down.String(), func(t *testing.T) {
+			const private = "172.17.0.2"
+			p := &pods{network: inMemory(t), authority: authority(t, testCluster),
+				source: func(ip string) string { return ip }, stated: func(string) string { return private },
+				nodes: map[core.NodeID]*testNode{}, ips: map[core.NodeID]string{}, caches: map[core.NodeID]map[core.NodeID]string{1: {}, 2: {}}}
+			p.memory.Cut(private)
+			p.place(1, p.newIP(), 1, 2)
+			p.place(2, p.newIP(), 1, 2)
+			p.start(1)
+			p.start(2)
+			p.wantConnected(1)
+
+			p.nodes[2].stop()
+			p.nodes[2].peers.Close()
+			time.Sleep(down)
+			p.start(2)
+			if took := p.nodes[1].sendUntilReceived(p.nodes[2], 2); took > connectTimeout/10 {
+				t.Errorf("the peer was reached %v after its restart", took)
 			}
 		})
 	}

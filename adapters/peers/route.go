@@ -46,7 +46,8 @@ type route struct {
 func usable(address string) bool { return address != "" && registry.CheckAddress("", address) == nil }
 
 // learn stores an address, and the fallbacks of an announced one. A peer that announces an address is running, so an attempt
-// at any other is not waited for. A connection is given up only if the peer announces another address than before.
+// at any other is not waited for, even at a fallback. A connection is given up only if the peer announces another address
+// than before.
 func (r *route) learn(from source, address string, fallbacks ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +56,7 @@ func (r *route) learn(from source, address string, fallbacks ...string) {
 		return
 	}
 	r.fallbacks, r.offered = fallbacks, time.Now()
-	inVain := !r.connected && r.trying != r.working && !slices.Contains(fallbacks, r.trying)
+	inVain := !r.connected && r.trying != r.working
 	if r.abort != nil && r.trying != address && (moved || inVain) {
 		r.working, r.workingFallback = "", ""
 		r.abort()
