@@ -288,11 +288,15 @@ func (a *asker) cordon(ctx context.Context) error {
 }
 
 func (a *asker) uncordon(ctx context.Context) error {
-	_, err := a.known(ctx)
+	peer, err := a.known(ctx)
 	member, process := splitTarget(a.name)
-	if process != "" && isUnknown(err) { // the cordon outlasts the process
+	stopped := "if it is a process that has stopped, name it as MEMBER/" + a.name // only live ones are found by their own name
+	switch {
+	case process != "" && isUnknown(err): // the cordon outlasts the process
 		a.note("warning: %v", err)
-	} else if err != nil {
+	case isUnknown(err):
+		return fmt.Errorf("%w; %s", err, stopped)
+	case err != nil:
 		return err
 	}
 	var answer answer
@@ -304,6 +308,9 @@ func (a *asker) uncordon(ctx context.Context) error {
 	}
 	if err != nil {
 		return needsPlacement(err)
+	}
+	if process == "" && peer == nil {
+		return a.result(answer, "no member %s is known or cordoned; %s", a.name, stopped)
 	}
 	if still := stillCordoned(ctx, a); len(still) > 0 {
 		return a.result(answer, "%s is uncordoned, but another cordon of a member, process or zone still excludes %s", a.name, some(still))

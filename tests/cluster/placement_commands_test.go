@@ -137,6 +137,10 @@ func addressProcesses(p placer) {
 	p.types(0, "mesh peers uncordon member-1", "still excludes member-1/web-1$")
 	p.types(0, "mesh peers uncordon web-1", "is eligible again")
 	p.types(1, "mesh peers drain member-1/web-9", "member-1/web-9 has no live session")
+	p.types(1, "mesh peers uncordon web-9", "name it as MEMBER/web-9$")
+	p.types(0, "mesh peers uncordon web-9 --force", "^no member web-9 is known or cordoned; .* MEMBER/web-9$")
+	p.types(0, "mesh peers cordon absent --force", "is cordoned")
+	p.types(0, "mesh peers uncordon absent", "is eligible again")
 }
 
 func assignScopes(p placer) {
