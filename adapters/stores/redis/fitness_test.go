@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/poll"
@@ -80,7 +81,11 @@ func TestSettingsThatCannotBeReadAreRefused(t *testing.T) {
 }
 
 func TestClusterModeIsRefused(t *testing.T) {
-	server := startServer(t, "--cluster-enabled", "yes")
+	bus, err := spawn.FreePorts(1) // the default is 10,000 above the server's port, which another test may hold
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := startServer(t, "--cluster-enabled", "yes", "--cluster-port", fmt.Sprint(bus))
 	mustRefuse(t, testOptions(server.Address()), "Cluster mode")
 }
 
