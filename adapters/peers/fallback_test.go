@@ -70,8 +70,8 @@ func TestAFallbackIsTriedLastAndEndsNoConnection(t *testing.T) {
 		want("a:7 b:7 10.0.0.1:7", "a:7")
 
 		r.begin("10.0.0.1:7", abort)
-		r.succeeded()
 		r.learn(announced, "a:7", "10.0.0.1:7") // the peer's second connection
+		r.succeeded()
 		r.learn(announced, "a:7", "10.0.0.2:7")
 		want("a:7 b:7 10.0.0.2:7 10.0.0.1:7", "10.0.0.1:7")
 		time.Sleep(fallbacksLast)

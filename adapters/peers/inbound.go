@@ -149,6 +149,9 @@ func (p *Peers) leave(from core.NodeID, conn net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.inbound[from] = slices.DeleteFunc(p.inbound[from], func(c net.Conn) bool { return c == conn })
+	if out := p.outbound[from]; out != nil && len(p.inbound[from]) == 0 {
+		out.route.dropFallbacks()
+	}
 }
 
 // receive delivers what arrives, up to the first error.

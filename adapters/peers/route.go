@@ -46,8 +46,8 @@ type route struct {
 func usable(address string) bool { return address != "" && registry.CheckAddress("", address) == nil }
 
 // learn stores an address, and the fallbacks of an announced one. A peer that announces an address is running, so an attempt
-// at any other is not waited for, even at a fallback. A connection is given up only if the peer announces another address
-// than before.
+// at any other is not waited for, unless the peer keeps offering it as a fallback. A connection is given up only if the peer
+// announces another address than before.
 func (r *route) learn(from source, address string, fallbacks ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,12 +55,21 @@ func (r *route) learn(from source, address string, fallbacks ...string) {
 	if r.addresses[from] = address; from != announced {
 		return
 	}
+	stillOffered := slices.Contains(r.fallbacks, r.trying) && slices.Contains(fallbacks, r.trying)
 	r.fallbacks, r.offered = fallbacks, time.Now()
-	inVain := !r.connected && r.trying != r.working
+	inVain := !r.connected && r.trying != r.working && !stillOffered
 	if r.abort != nil && r.trying != address && (moved || inVain) {
 		r.working, r.workingFallback = "", ""
 		r.abort()
 	}
+}
+
+// dropFallbacks must be called when the peer's last connection to this node has ended. Behind NAT the fallbacks can drop
+// packets, and attempts there would delay the connection to a peer that restarts.
+func (r *route) dropFallbacks() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fallbacks = nil
 }
 
 // candidates returns the distinct addresses in the order in which to try them. There is at least one. mu is held.
