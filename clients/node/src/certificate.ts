@@ -1,8 +1,8 @@
-import { Agent, get } from 'node:https'
+import { get } from 'node:https'
 import type { SecureContext } from 'node:tls'
+import { NodeAgent } from './agent.js'
 import { readJson, type Answer } from './answer.js'
 import { messageOf } from './errors.js'
-import { addressOptions } from './lookup.js'
 import type { Settings } from './settings.js'
 import { now } from './time.js'
 
@@ -40,7 +40,7 @@ class Trials {
   // It makes a call, because a handshake ends before the node has checked the certificate.
   async #attempt(settings: Settings, url: URL): Promise<void> {
     const bearer = await settings.bearer(), headers = bearer ? { Authorization: `Bearer ${bearer}` } : {}
-    const agent = new Agent({ ...addressOptions(settings.ttl), secureContext: this.context })
+    const agent = new NodeAgent(settings.ttl, { secureContext: this.context })
     const answer = await new Promise<Answer>((resolve, reject) => {
       get(new URL('/control/nodes', url), { agent, headers, signal: AbortSignal.timeout(trialTimeout) }, body => {
         resolve({ status: body.statusCode ?? 0, headers: body.headers, body })
@@ -54,14 +54,14 @@ class Trials {
 const trialsOf = new Map<string, Trials>() // by node and certificate file, so that all agents share them
 
 /** Connects with one certificate. That one is proven, so it stays in use until shortly before the nodes would warn of it. */
-export class DatedAgent extends Agent {
+export class DatedAgent extends NodeAgent {
   readonly #end: number = Infinity
   #checkAt = Infinity
   #trials: Trials | undefined
 
   constructor(private readonly settings: Settings, private readonly url: URL) {
     const { context, validity } = settings.credentials() ?? {}
-    super({ keepAlive: true, noDelay: true, ...addressOptions(settings.ttl), secureContext: context })
+    super(settings.ttl, { keepAlive: true, noDelay: true, secureContext: context })
     if (!validity) return
     this.#end = validity.end
     this.#checkAt = validity.end - Math.min(longestNotice, (validity.end - validity.start) / 4) * (1.125 + Math.random() / 8)

@@ -1,9 +1,8 @@
 import { promises as dns, type LookupAddress } from 'node:dns'
-import { isIP, type LookupFunction, type TcpSocketConnectOpts } from 'node:net'
+import { isIP, type LookupFunction } from 'node:net'
 import { settled, sleep } from './time.js'
 
 const lookupWithin = 100
-const nextAddressAfter = 250 // Node.js's default
 
 // By host name: the lookup in progress, and the last good answer.
 const lookups = new Map<string, Promise<Error | undefined>>()
@@ -38,7 +37,3 @@ export const lookupFor = (ttl: number): LookupFunction => (host, { all }, done) 
     else done(null, found[0].address, found[0].family)
   })
 }
-
-/** Returns how an agent finds an address that answers. The requests of a short lease would time out before Node.js tries a second one. */
-export const addressOptions = (ttl: number): Pick<TcpSocketConnectOpts, 'lookup' | 'autoSelectFamilyAttemptTimeout'> =>
-  ({ lookup: lookupFor(ttl), ...ttl / 8 < nextAddressAfter && { autoSelectFamilyAttemptTimeout: Math.ceil(ttl / 8) } })

@@ -16,7 +16,7 @@ export default function () {
   it('reconnects to a single node that refuses several calls for an expired certificate', passes('expired'))
   it('keeps the base of an opening or a back-off until it is too old', passes('base'))
   it('waits less for a name server if the TTL is short', passes('lookup'))
-  it('waits for no timeout if one address of a name is silent', { skip: process.platform !== 'linux' }, async () => {
+  it('passes a silent address without a timeout, and reaches a far one', { skip: process.platform !== 'linux' }, async () => {
     const child = program('addresses.mjs')
     assert.equal(await child.exited, 0, child.said)
   })

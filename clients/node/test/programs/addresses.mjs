@@ -1,9 +1,9 @@
-// Connects to a name whose first address is silent. It replaces the name server, so it needs its own process.
+// Connects to a name whose first address is silent, and then only slow. It replaces the name server, so it needs its own process.
 import assert from 'node:assert/strict'
 import { promises as dns } from 'node:dns'
 import { once } from 'node:events'
 import { get } from 'node:https'
-import { connect, createServer } from 'node:net'
+import { connect, createServer, setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 
@@ -15,20 +15,40 @@ const server = createServer().listen(0, working)
 await once(server, 'listening')
 const { port } = server.address(), url = new URL(`https://node.test:${port}`)
 
-// This listener accepts nothing. Once its queue is full, the kernel drops further attempts without an answer.
+// This listener accepts nothing until it is woken. Once its queue is full, the kernel drops further attempts without an answer.
+const asleep = new Int32Array(new SharedArrayBuffer(4))
 await once(new Worker(`require('node:net').createServer().listen({ host: '${silent}', port: ${port}, backlog: 1 }, () => {
   require('node:worker_threads').parentPort.postMessage('listening')
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
-})`, { eval: true }), 'message')
+  Atomics.wait(require('node:worker_threads').workerData, 0, 0)
+})`, { eval: true, workerData: asleep }), 'message')
 for (let queued = 0; queued < 2; queued++) await once(connect(port, silent).on('error', () => {}), 'connect')
 
-for (const ttl of [200, 1000, 2000]) {
-  const [socket] = await once(get(url, { agent: new DatedAgent({ ttl, credentials() {} }, url) }), 'socket')
-  const connected = once(socket, 'connect')
+// Starts a connection, and counts the addresses that it tries within the shortest timeout of a request.
+async function attempt(ttl) {
+  const [socket] = await once(get(url, { agent: new DatedAgent({ ttl, credentials() {} }, url) }).on('error', () => {}), 'socket')
+  const closed = new Promise(resolve => socket.once('close', () => resolve('nobody')))
+  const reached = Promise.race([closed, new Promise(resolve => socket.once('connect', () => resolve(socket.remoteAddress)))])
   while (!socket.autoSelectFamilyAttemptedAddresses?.length) await turn()
-  await delay(ttl / 4) // no request has a shorter timeout; timers fire in order, however slow the machine is
-  assert.equal(socket.autoSelectFamilyAttemptedAddresses.length, 2, `the addresses tried within a timeout, at a TTL of ${ttl} ms`)
-  await connected
-  assert.equal(socket.remoteAddress, working)
+  const tried = socket.autoSelectFamilyAttemptedAddresses
+  await delay(ttl / 4) // timers fire in order, however slow the machine is
+  return { socket, tried: tried.length, reached }
 }
+
+for (const ttl of [200, 1000, 2000]) {
+  const { tried, reached } = await attempt(ttl)
+  assert.deepEqual([tried, await reached], [2, working], `at a TTL of ${ttl} ms`)
+}
+
+// Now the second address refuses. After each failure, the other wait is used.
+server.close()
+setDefaultAutoSelectFamilyAttemptTimeout(60_000)
+for (const expected of [2, 1, 2]) {
+  const { socket, tried, reached } = await attempt(200)
+  socket.destroy()
+  assert.deepEqual([tried, await reached], [expected, 'nobody'])
+}
+const far = await attempt(200)
+Atomics.store(asleep, 0, 1)
+Atomics.notify(asleep, 0)
+assert.equal(await far.reached, silent, 'an address that answers late')
 process.exit()
