@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -17,12 +18,13 @@ import (
 // It answers 503 with the reason until [Set.Run] campaigns. Then, until a shard has opened, it answers 503 while
 // [Callbacks.Gained] or [client.Options.Prepare] runs for a shard of the set, or if the last such call has failed or timed out. A
 // call that a handover, a shutdown or a lost lease has cancelled does not count. Once a shard has opened, it always answers 200.
+// Until then, the client's other running sets count in the same way, because their failures can keep this set's shards away.
 //
 // A worker that has been given no shard is ready, so the rollout must allow time for a first one, as with Kubernetes'
 // minReadySeconds.
 func (s *Set) ReadyHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if why := s.ready.obstacle(s.client.Stats().Renewals > 0); why != "" {
+		if why := s.obstacle(); why != "" {
 			http.Error(w, fmt.Sprintf("no shard of %s has opened: %s", s.name, why), http.StatusServiceUnavailable)
 			return
 		}
@@ -30,10 +32,55 @@ func (s *Set) ReadyHandler() http.Handler {
 	})
 }
 
-// readiness follows a worker until it has opened a shard.
+// obstacle returns why the worker is not ready, or "".
+func (s *Set) obstacle() string {
+	why, opened := s.ready.state()
+	if opened {
+		return ""
+	}
+	sets := campaigns.of(s.client)
+	if !slices.Contains(sets, s) || s.client.Stats().Renewals == 0 {
+		return "the worker is not campaigning"
+	}
+	for _, other := range sets {
+		if why == "" {
+			why, _ = other.ready.state()
+		}
+	}
+	return why
+}
+
+var campaigns = campaignTable{sets: map[*client.Client][]*Set{}}
+
+// campaignTable lists the sets of each client, once for each running call of [Set.Run].
+type campaignTable struct {
+	mu   sync.Mutex
+	sets map[*client.Client][]*Set
+}
+
+func (t *campaignTable) add(s *Set) (remove func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sets[s.client] = append(t.sets[s.client], s)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		i := slices.Index(t.sets[s.client], s)
+		if t.sets[s.client] = slices.Delete(t.sets[s.client], i, i+1); len(t.sets[s.client]) == 0 {
+			delete(t.sets, s.client)
+		}
+	}
+}
+
+func (t *campaignTable) of(c *client.Client) []*Set {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.sets[c])
+}
+
+// readiness follows the loads of a set until one has opened a shard.
 type readiness struct {
 	mu      sync.Mutex
-	runs    int    // calls of the client's Run
 	loads   int    // running calls of Gained and Prepare
 	failure string // of the last call that was not cancelled
 	opened  bool
@@ -45,19 +92,17 @@ func (r *readiness) update(f func()) {
 	f()
 }
 
-// obstacle returns why the worker is not ready, or "". admitted says that the registry has ever given the process a lease.
-func (r *readiness) obstacle(admitted bool) string {
+// state returns what the loads say against the worker, or "", and whether a shard has opened.
+func (r *readiness) state() (obstacle string, opened bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.opened:
-		return ""
-	case r.runs == 0 || !admitted:
-		return "the worker is not campaigning"
+		return "", true
 	case r.failure == "" && r.loads > 0:
-		return "Gained or Prepare is still running"
+		return "Gained or Prepare is still running", false
 	}
-	return r.failure
+	return r.failure, false
 }
 
 // load notes the start of a callback, and returns the function that notes its end.

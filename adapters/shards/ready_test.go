@@ -187,24 +187,39 @@ func TestASpareWorkerIsReadyWhileItCampaigns(t *testing.T) {
 	})
 }
 
-func TestThePrepareOfAnotherSetDoesNotCount(t *testing.T) {
-	inBothModes(t, 1, func(r *rollout) {
-		users := func(p *probed) {
-			set, err := shards.Open(r.t.Context(), p.client, "users", 8)
-			if err != nil {
-				r.t.Fatal(err)
-			}
-			go func() { _ = set.Run(r.t.Context(), shards.Callbacks{}) }()
+// The worker gets no shard of orders, as happens when all its tries go to another set.
+func TestAnotherSetCountsUntilItOpensAShardOrStops(t *testing.T) {
+	users := func(r *rollout, p *probed) *probed {
+		set, err := shards.Open(r.t.Context(), p.client, "users", 8)
+		if err != nil {
+			r.t.Fatal(err)
 		}
-		old := r.old()
-		r.cordon(old) // so that only shards of users move
-		users(old)
-		time.Sleep(15 * time.Second)
-		p := r.start("new", release{prepare: fails})
-		users(p)
-		p.awaitCall()
-		p.stays(ready, 5*time.Second)
-	})
+		return (&probed{t: r.t, client: p.client, set: set, on: p.on}).run()
+	}
+	for name, c := range map[string]struct {
+		release
+		want string
+	}{
+		"Prepare fails": {release{prepare: fails}, notReady + ": Prepare failed or timed out for shard/users/"},
+		"Gained hangs":  {release{gained: hangs}, notReady + ": Gained or Prepare is still running"},
+		"Gained works":  {release{gained: loads}, ready},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBothModes(t, 1, func(r *rollout) {
+				old := r.old()
+				r.cordon(old) // so that only shards of users move
+				users(r, old)
+				time.Sleep(15 * time.Second)
+				p := r.start("new", c.release)
+				other := users(r, p)
+				p.awaitCall()
+				p.becomes(c.want)
+				p.stays(c.want, 5*time.Second)
+				other.stop()
+				p.becomes(ready)
+			})
+		})
+	}
 }
 
 // An operator gives the spare worker a shard, and then cancels its load with a cordon of the shard.

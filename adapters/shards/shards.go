@@ -168,8 +168,7 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 
 func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
 	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true}}
-	s.ready.update(func() { s.ready.runs++ })
-	defer s.ready.update(func() { s.ready.runs-- })
+	defer campaigns.add(s)()
 	return s.client.RunAndDrain(shardset.WithOnPrepare(ctx, s.onPrepare), all, within, func(ctx context.Context, t client.Token) error {
 		shard, ok := s.shardOf(t)
 		if !ok {
