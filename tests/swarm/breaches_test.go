@@ -223,7 +223,7 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"cold handover":                {ruleWarm, func(s staged) { time.Sleep(time.Minute); old, _ := s.succession(); old.cause = client.ErrHandOver }},
 		"cold assignee that was named in time": {ruleWarm, func(s staged) {
 			s.assignments = []*assignment{{span{0, 0}, "x", s.b.knownAs}}
-			s.preparations["x"] = []*preparation{{span{time.Second, 2 * time.Second}, s.a, 1}}
+			s.preparations["x"] = []*preparation{{span: span{time.Second, 2 * time.Second}, by: s.a, fence: 1}}
 			time.Sleep(time.Minute)
 			old, _ := s.succession()
 			old.cause = client.ErrHandOver
@@ -284,6 +284,11 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		})},
 		"missed deadline": {ruleWithin, refereed(2*time.Second, func(r *referee, _ *tenure, _ *registry.ScopeStatus) {
 			r.deadlines = []deadline{{scope: "x", fence: 1, within: time.Second, from: r.now(), soft: true}}
+		})},
+		"deadline lost to a shutdown": {ruleWithin, refereed(2*time.Second, func(r *referee, t *tenure, s *registry.ScopeStatus) {
+			r.deadlines = []deadline{{scope: "x", fence: 1, within: time.Second, from: r.now(), soft: true}}
+			r.preparations["x"] = []*preparation{{span: span{r.now(), r.now()}, by: t.by, fence: 1}}
+			s.Ask = &core.Ask{Reason: core.AskShutdown}
 		})},
 		"repeated event":           {ruleEvents, func(s staged) { s.elections(1, 1) }},
 		"missing event":            {ruleEvents, func(s staged) { time.Sleep(time.Minute); s.succession(); s.elections(2) }},

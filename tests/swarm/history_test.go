@@ -90,8 +90,9 @@ type tenure struct {
 // A preparation is one call of Prepare.
 type preparation struct {
 	span
-	by    *proc
-	fence uint64 // of the leader
+	by     *proc
+	fence  uint64 // of the leader
+	failed bool   // or timed out
 }
 
 // An assignment is a call with which the coordinator gave a shard to a process.

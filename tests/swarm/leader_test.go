@@ -140,6 +140,7 @@ func (p *proc) prepare(ctx context.Context, t client.Token) error {
 	}
 	pause(ctx, takes)
 	w.with(func() {
+		this.failed = fails || ctx.Err() != nil
 		if this.to = w.now(); this.to-this.from > core.MaxPrepare {
 			w.breach(rulePrepare, t.Scope, "the context of %s's Prepare lasted %v", p, this.span)
 		}

@@ -173,6 +173,13 @@ func (r *referee) retryAt(scope string, p *proc, able time.Duration) time.Durati
 	return 0
 }
 
+// yieldedToShutdown reports whether a transfer was dropped after a failed Prepare, in the entry in which the leader's shutdown made
+// its own request. A shutdown waits while another request is pending.
+func (r *referee) yieldedToShutdown(d deadline, ask *core.Ask) bool {
+	return d.drained == "" && ask.Reason == core.AskShutdown &&
+		slices.ContainsFunc(r.preparations[d.scope], func(p *preparation) bool { return p.failed && p.to >= d.from })
+}
+
 // settled reports whether a deadline needs no further look.
 func (r *referee) settled(d deadline, status registry.ScopeStatus) bool {
 	if !status.Led || status.Leader.Fence != d.fence {
@@ -180,7 +187,7 @@ func (r *referee) settled(d deadline, status registry.ScopeStatus) bool {
 	}
 	from := d.from
 	if at := r.preparingAt(d.scope); d.soft && at >= from {
-		if status.Ask == nil {
+		if status.Ask == nil || r.yieldedToShutdown(d, status.Ask) {
 			return true
 		}
 		from = at
