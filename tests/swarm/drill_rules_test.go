@@ -256,6 +256,8 @@ func (d *drill) judgeDelay(c *cause) {
 			warned, paged = warned || len(s.alerts) > 0, paged || slices.ContainsFunc(s.alerts, func(a alert) bool { return a.critical })
 			for _, a := range s.released {
 				due := a.raisedBy(c) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
+				// ScopesUnled waits for a minute, so an earlier one began with the vacancies of another incident.
+				due = due && (a.name != "ScopesUnled" || s.at >= c.from+time.Minute)
 				if due && (!warned || a.critical && !paged) {
 					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
 				}
