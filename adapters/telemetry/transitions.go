@@ -104,9 +104,6 @@ func (m *Metrics) Observe(records []*core.Record) {
 		h.seq = r.Seq
 		if h.replay.covers(r) {
 			m.lines.add(slog.LevelInfo, m.kindOf(r).message, r, slog.Bool("replayed", true))
-			if core.EventKind(r.Kind) == core.EventSplitBrain { // a restart does not end that trouble
-				m.health.SplitBrain(r.Reason, r, time.Since(time.Unix(0, r.WallNs)))
-			}
 		} else {
 			m.report(r)
 		}
@@ -167,7 +164,7 @@ func (h *history) follow(r *core.Record) {
 func (m *Metrics) alarm(level slog.Level, reason string, r *core.Record) {
 	if slices.Contains(splitReasons, reason) {
 		m.splitBrain.WithLabelValues(reason).Inc()
-		m.health.SplitBrain(reason, r, 0)
+		m.health.SplitBrain(reason, r)
 	}
 	more := []slog.Attr{slog.String("alarm", reason), slog.String("runbook", SplitBrainRunbook)}
 	if reason == registry.SplitBrainSetBack {

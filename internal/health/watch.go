@@ -87,6 +87,7 @@ type Look struct {
 func (w *Watch) Look(g *registry.Registry, s replica.Status) *Look {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.events.recall(g.History())
 	w.events.follow(s, g.ClusterID() == core.DirectCluster)
 	return &Look{watch: w, ready: s.Ready, before: w.last, next: memory{at: time.Now(), revision: g.Revision()}}
 }

@@ -19,6 +19,7 @@ const maxRegistrarChanges = 5
 // events are the things that count as troubles for a while after they have happened.
 type events struct {
 	splitBrains  map[string]event // by reason
+	recalled     uint64           // the sequence number of the last record that recall has seen
 	lateFailover event
 
 	term           uint64
@@ -32,11 +33,11 @@ type event struct {
 
 func (e event) recent() bool { return time.Since(e.at) < recently }
 
-// SplitBrain notes a sign that two members may have led one scope, which was seen age ago.
-func (w *Watch) SplitBrain(reason string, r *core.Record, age time.Duration) {
+// SplitBrain notes a sign that two members may have led one scope.
+func (w *Watch) SplitBrain(reason string, r *core.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.events.splitBrain(reason, event{time.Now().Add(-max(0, age)), r.Scope, r.MemberId})
+	w.events.splitBrain(reason, event{time.Now(), r.Scope, r.MemberId})
 }
 
 // LateFailover notes that a failed leader was not replaced within the election window.
@@ -50,7 +51,22 @@ func (all *events) splitBrain(reason string, e event) {
 	if all.splitBrains == nil {
 		all.splitBrains = map[string]event{}
 	}
-	all.splitBrains[reason] = e
+	if !e.at.Before(all.splitBrains[reason].at) {
+		all.splitBrains[reason] = e
+	}
+}
+
+// recall notes the split brains in the history, so that neither a restart nor a snapshot ends their trouble.
+func (all *events) recall(h *registry.History) {
+	for _, r := range slices.Backward(h.Records()) {
+		if r.Seq <= all.recalled {
+			break
+		}
+		if core.EventKind(r.Kind) == core.EventSplitBrain {
+			all.splitBrain(r.Reason, event{time.Now().Add(-max(0, time.Since(time.Unix(0, r.WallNs)))), r.Scope, r.MemberId})
+		}
+	}
+	all.recalled = h.Last().GetSeq()
 }
 
 // follow notes what only the replica's status tells. In direct mode, the copies take turns at being the registrar.

@@ -200,12 +200,29 @@ func TestLeadersThatFailInARow(t *testing.T) {
 
 func TestASplitBrainLastsWhileTheRefusalsDo(t *testing.T) {
 	watching(t, func(w *watched) {
-		w.watch.SplitBrain(registry.SplitBrainSetBack, &core.Record{Scope: "a", MemberId: "m"}, 0)
+		w.watch.SplitBrain(registry.SplitBrainSetBack, &core.Record{Scope: "a", MemberId: "m"})
 		w.play("9m; ? critical split-brain log-set-back; 1m; ?")
 		w.change(func(s *replica.Status) { s.Refusals = []replica.Refusal{{MemberID: "m"}} })
 		w.play("1h; ? critical split-brain log-set-back")
 		w.change(func(s *replica.Status) { s.Refusals = nil })
 		w.play("10m; ?")
+	})
+}
+
+func TestASplitBrainOutlastsARestart(t *testing.T) {
+	watching(t, func(w *watched) {
+		report := &logpb.SplitBrain{Scope: "a", MemberId: "m", Fence: 99, Reason: registry.SplitBrainSetBack}
+		if err := w.commit(&logpb.Command{Kind: &logpb.Command_ReportSplitBrain{ReportSplitBrain: &logpb.ReportSplitBrain{Reports: []*logpb.SplitBrain{report}}}}); err != nil {
+			t.Fatal(err)
+		}
+		w.play("open m; 9m")
+		restarted := &Watch{}
+		for _, want := range []string{"critical split-brain log-set-back", ""} {
+			if got := w.found(restarted, 2); got != want {
+				t.Errorf("found %q, want %q", got, want)
+			}
+			w.play("1m")
+		}
 	})
 }
 

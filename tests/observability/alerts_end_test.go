@@ -164,17 +164,18 @@ func TestAlertsKeepTheirLabels(t *testing.T) {
 	runWritten(t, cases...)
 }
 
-// While no node is ready or scraped, an outage keeps its alert, and one that has just ended does not return.
+// While no node is ready or scraped, an outage or a split brain keeps its alert, and one that has just ended does not return.
 func TestAnOutageLastsWhileNoNodeIsReady(t *testing.T) {
 	var cases []writtenCase
 	for name, away := range map[string][2]string{"not ready": {"0x19", "0x19"}, "gone": {"stale _x19", "stale _x19"}} {
 		c := writtenCase{Name: name, Interval: "1m"}
 		c.healthy(map[string]string{
 			"_ready": "1x3 " + away[0] + " 1x9", "_trouble": "0x3 " + away[1] + " 0x9",
-			writtenFaults["ShardsNotServed"]: "1x3 stale", writtenFaults["ScopeNotServed"]: "1x2 stale",
+			writtenFaults["ShardsNotServed"]: "1x3 stale", writtenFaults["SplitBrain"]: "1x3 stale", writtenFaults["ScopeNotServed"]: "1x2 stale",
 		})
 		for minute, firing := range map[int]int{3: 1, 4: 1, 23: 1, 24: 0} {
 			c.expect("LeadershipShardsNotServed", time.Duration(minute)*time.Minute, firing)
+			c.expect("LeadershipSplitBrain", time.Duration(minute)*time.Minute, firing)
 			c.expect("LeadershipScopeNotServed", time.Duration(minute)*time.Minute, 0)
 		}
 		cases = append(cases, c)

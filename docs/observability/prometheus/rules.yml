@@ -8,17 +8,18 @@ groups:
       # Every node reports the troubles of the registry, so the instance is dropped.
       - record: leadership:trouble:max
         expr: max by (job, code, severity, subject) (mesh_leadership_trouble)
-      # When a ready node last reported each outage. The series without a code says when a ready node last reported at all.
+      # When a ready node last reported each outage or split brain. The series without a code says when a ready node last reported at all.
       - record: leadership:outage_reported:timestamp
         expr: >-
           max by (job, code, severity, subject) (
-          0 * mesh_leadership_trouble{code=~"|shards-not-served|scope-not-served"} + time()
+          0 * mesh_leadership_trouble{code=~"|shards-not-served|scope-not-served|split-brain"} + time()
           and on (job, instance) mesh_leadership_ready == 1)
       # The outages of that last report. An outage does not end because no node is ready, so they stay for up to an hour.
       - record: leadership:outage:last
         expr: >-
           (label_replace(last_over_time(leadership:trouble:max{code="shards-not-served", severity!="info"}[1h]), "set", "$1", "subject", "(.*)")
-          or label_replace(last_over_time(leadership:trouble:max{code="scope-not-served", severity!="info"}[1h]), "scope", "$1", "subject", "(.*)"))
+          or label_replace(last_over_time(leadership:trouble:max{code="scope-not-served", severity!="info"}[1h]), "scope", "$1", "subject", "(.*)")
+          or last_over_time(leadership:trouble:max{code="split-brain", severity="critical"}[1h]))
           and ignoring (set, scope) last_over_time(leadership:outage_reported:timestamp{severity!="info"}[1h])
           == on (job) group_left last_over_time(leadership:outage_reported:timestamp{code=""}[1h])
 
@@ -67,7 +68,7 @@ groups:
       # What the nodes report. A series without a subject counts the subjects beyond the limits on series.
 
       - alert: LeadershipSplitBrain
-        expr: leadership:trouble:max{code="split-brain"}
+        expr: leadership:trouble:max{code="split-brain"} or leadership:outage:last{code="split-brain"}
         labels: {severity: critical, reason: "{{ $labels.subject }}"}
         annotations:
           summary: "Two members may have led one scope of {{ $labels.job }} ({{ $labels.subject }})"
