@@ -67,9 +67,12 @@ groups:
 
       # What the nodes report. A series without a subject counts the subjects beyond the limits on series.
 
+      # The counter keeps a sign that only one node has seen, if that node restarts.
       - alert: LeadershipSplitBrain
-        expr: leadership:trouble:max{code="split-brain"} or leadership:outage:last{code="split-brain"}
-        labels: {severity: critical, reason: "{{ $labels.subject }}"}
+        expr: >-
+          leadership:trouble:max{code="split-brain"} or leadership:outage:last{code="split-brain"} or on (job, subject)
+          label_replace(max by (job, reason) (increase(mesh_leadership_split_brain_total[10m])) > 0, "subject", "$1", "reason", "(.*)")
+        labels: {severity: critical, code: split-brain, reason: "{{ $labels.subject }}"}
         annotations:
           summary: "Two members may have led one scope of {{ $labels.job }} ({{ $labels.subject }})"
           description: "Run omnirelay status to see the member and the scope."

@@ -183,6 +183,17 @@ func TestAnOutageLastsWhileNoNodeIsReady(t *testing.T) {
 	runWritten(t, cases...)
 }
 
+// Some signs of a split brain have no audit record, so their only witness forgets them in a restart.
+func TestASplitBrainOutlastsTheRestartOfItsOnlyWitness(t *testing.T) {
+	c := writtenCase{Name: "restart", Interval: "1m"}
+	c.healthy(map[string]string{writtenFaults["SplitBrain"]: "_x2 1 stale", `_split_brain_total reason="x"`: "0 0 1 0x20"})
+	for minute, firing := range map[int]int{1: 0, 2: 1, 3: 1, 10: 1, 13: 0} {
+		c.expect("LeadershipSplitBrain", time.Duration(minute)*time.Minute, firing)
+	}
+	c.expectValue(`count(count_over_time(ALERTS{alertname="LeadershipSplitBrain"}[1h]))`, 13*time.Minute, 1)
+	runWritten(t, c)
+}
+
 func TestALostRegistrarPagesAfter15SecondsUnlessANodeIsReady(t *testing.T) {
 	var cases []writtenCase
 	for ready, firing := range map[string]int{"1x2 0x9": 1, "1x12": 0} {
