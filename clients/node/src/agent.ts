@@ -4,8 +4,9 @@ import { lookupFor } from './lookup.js'
 
 const nextAddressAfter = 250 // Node.js's default
 
-// The hosts, with their ports, whose next connection waits for each address as long as Node.js does.
-const patient = new Set<string>()
+// Whether a connection uses the short wait: by host and port after a failure, and otherwise as the latest successful one did.
+const afterFailure = new Map<string, boolean>()
+let afterSuccess = true
 
 /**
  * Connects to the first address of a name that answers.
@@ -23,9 +24,12 @@ export class NodeAgent extends Agent {
 
   override createConnection(options: RequestOptions, done?: (error: Error | null, socket: Duplex) => void): Duplex | null | undefined {
     if (this.#shortWait >= nextAddressAfter) return super.createConnection(options, done)
-    const host = this.getName({ host: options.host, port: options.port }), hurries = !patient.has(host)
+    const host = this.getName({ host: options.host, port: options.port }), hurries = afterFailure.get(host) ?? afterSuccess
     const socket = super.createConnection({ ...options, ...hurries && { autoSelectFamilyAttemptTimeout: this.#shortWait } }, done)
-    const failed = (): void => { patient[hurries ? 'add' : 'delete'](host) }
-    return socket?.once('close', failed).once('connect', () => socket.off('close', failed))
+    const failed = (): void => { afterFailure.set(host, !hurries) }
+    return socket?.once('close', failed).once('connect', () => {
+      socket.off('close', failed)
+      afterSuccess = hurries
+    })
   }
 }

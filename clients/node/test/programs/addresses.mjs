@@ -8,23 +8,32 @@ import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 
 const { DatedAgent } = await import(new URL('certificate.js', import.meta.resolve('@omnirelay/leadership')))
-const [silent, working] = ['127.0.0.2', '127.0.0.1']
-dns.lookup = () => Promise.resolve([silent, working].map(address => ({ address, family: 4 })))
+const [silent, otherSilent, working] = ['127.0.0.2', '127.0.0.3', '127.0.0.1']
+dns.lookup = name => Promise.resolve([name === 'node.test' ? silent : otherSilent, working].map(address => ({ address, family: 4 })))
 
 const server = createServer().listen(0, working)
 await once(server, 'listening')
-const { port } = server.address(), url = new URL(`https://node.test:${port}`)
+const { port } = server.address()
 
 // This listener accepts nothing until it is woken. Once its queue is full, the kernel drops further attempts without an answer.
-const asleep = new Int32Array(new SharedArrayBuffer(4))
-await once(new Worker(`require('node:net').createServer().listen({ host: '${silent}', port: ${port}, backlog: 1 }, () => {
-  require('node:worker_threads').parentPort.postMessage('listening')
-  Atomics.wait(require('node:worker_threads').workerData, 0, 0)
-})`, { eval: true, workerData: asleep }), 'message')
-for (let queued = 0; queued < 2; queued++) await once(connect(port, silent).on('error', () => {}), 'connect')
+async function silence(host) {
+  const asleep = new Int32Array(new SharedArrayBuffer(4))
+  await once(new Worker(`require('node:net').createServer().listen({ host: '${host}', port: ${port}, backlog: 1 }, () => {
+    require('node:worker_threads').parentPort.postMessage('listening')
+    Atomics.wait(require('node:worker_threads').workerData, 0, 0)
+  })`, { eval: true, workerData: asleep }), 'message')
+  for (let queued = 0; queued < 2; queued++) await once(connect(port, host).on('error', () => {}), 'connect')
+  return () => {
+    Atomics.store(asleep, 0, 1)
+    Atomics.notify(asleep, 0)
+  }
+}
+const wake = await silence(silent)
+await silence(otherSilent)
 
 // Starts a connection, and counts the addresses that it tries within the shortest timeout of a request.
-async function attempt(ttl) {
+async function attempt(ttl, name = 'node.test') {
+  const url = new URL(`https://${name}:${port}`)
   const [socket] = await once(get(url, { agent: new DatedAgent({ ttl, credentials() {} }, url) }).on('error', () => {}), 'socket')
   const closed = new Promise(resolve => socket.once('close', () => resolve('nobody')))
   const reached = Promise.race([closed, new Promise(resolve => socket.once('connect', () => resolve(socket.remoteAddress)))])
@@ -48,7 +57,7 @@ for (const expected of [2, 1, 2]) {
   assert.deepEqual([tried, await reached], [expected, 'nobody'])
 }
 const far = await attempt(200)
-Atomics.store(asleep, 0, 1)
-Atomics.notify(asleep, 0)
+wake()
 assert.equal(await far.reached, silent, 'an address that answers late')
+assert.equal((await attempt(200, 'other.test')).tried, 1, 'the next node of a failover gets the wait that has worked')
 process.exit()
