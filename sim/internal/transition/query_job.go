@@ -46,6 +46,54 @@ func (q queries) jobs() {
 		return cmp.Or(strings.Compare(x.Scope, y.Scope), strings.Compare(x.Schedule, y.Schedule))
 	})
 	q.answer("Problems", got, problems)
+	q.answer("Overdue", slices.Sorted(slices.Values(listing.Overdue(wall))), overdueOf(jobs, wall))
+	q.blocked(listing, jobs, max(2*q.WallNs-wall, 0)) // as far behind
+}
+
+// overdueOf returns the scopes of the jobs that have an overdue schedule, whatever other problem it has.
+func overdueOf(jobs []*logpb.Job, wall int64) (scopes []string) {
+	for _, j := range jobs {
+		for schedule, keys := range keysBySchedule(j) {
+			if overdue(j, schedule, keys, wall).Kind != "" {
+				scopes = append(scopes, j.Scope)
+				break
+			}
+		}
+	}
+	return scopes
+}
+
+// blocked checks the schedules in which a later period would supersede even the one that starts a minute after the reader's time.
+func (q queries) blocked(listing *registry.JobListing, jobs []*logpb.Job, wall int64) {
+	reader, soon := &Step{Before: q.After, WallNs: wall}, wall/int64(time.Second)+aheadSeconds
+	var want []registry.BlockedJob
+	for _, j := range jobs {
+		bySchedule := keysBySchedule(j)
+		for _, schedule := range core.SortedKeys(bySchedule) {
+			var latest int64
+			for _, k := range bySchedule[schedule] {
+				if start := k.Period.GetStartS(); start-k.WallS <= aheadSeconds {
+					latest = max(latest, start)
+				}
+			}
+			if schedule != "" && latest > soon && reader.superseded(j, &logpb.Period{Schedule: schedule, StartS: soon}) {
+				want = append(want, registry.BlockedJob{Scope: j.Scope, Schedule: schedule, UntilWall: latest * int64(time.Second)})
+			}
+		}
+	}
+	got := listing.Blocked(wall)
+	slices.SortFunc(got, func(x, y registry.BlockedJob) int {
+		return cmp.Or(strings.Compare(x.Scope, y.Scope), strings.Compare(x.Schedule, y.Schedule))
+	})
+	q.answer("Blocked", got, want)
+}
+
+func keysBySchedule(j *logpb.Job) map[string][]*logpb.JobKey {
+	bySchedule := map[string][]*logpb.JobKey{"": nil}
+	for _, k := range j.Keys {
+		bySchedule[k.Period.GetSchedule()] = append(bySchedule[k.Period.GetSchedule()], k)
+	}
+	return bySchedule
 }
 
 func recurring(j *logpb.Job) bool {
@@ -91,10 +139,7 @@ func (q queries) steadiest(listing *registry.JobListing) {
 
 // problemsOf follows the table of problems in docs/build/jobs.md.
 func problemsOf(j *logpb.Job, wall int64) (all []registry.JobProblem) {
-	bySchedule := map[string][]*logpb.JobKey{"": nil}
-	for _, k := range j.Keys {
-		bySchedule[k.Period.GetSchedule()] = append(bySchedule[k.Period.GetSchedule()], k)
-	}
+	bySchedule := keysBySchedule(j)
 	for _, schedule := range core.SortedKeys(bySchedule) {
 		keys := bySchedule[schedule]
 		if p := cmp.Or(hung(j, schedule, wall), failed(j, keys, wall), overdue(j, schedule, keys, wall)); p.Kind != "" {
