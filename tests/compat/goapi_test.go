@@ -37,7 +37,7 @@ func goAPIChanges(t *testing.T, released, current *source) (changes []string) {
 		return s.once(t, "exports", func(path string) error {
 			return s.keep(path, []string{filepath.Join(tool, "go.mod"), "goapi_test.go"}, func(path string) error {
 				// The flags match those of the other builds, so that both use the same entries of the build cache.
-				_, err := run(s.dir, "env", "GOFLAGS=-trimpath -buildvcs=false", apidiff, "-m", "-w", path, module)
+				_, err := run(s.dir, "nice", "env", "GOFLAGS=-trimpath -buildvcs=false", apidiff, "-m", "-w", path, module)
 				return err
 			})
 		})

@@ -81,9 +81,9 @@ func (s *source) buildPrograms(overlay string) error {
 			return err
 		}
 		for _, program := range programs {
-			// Unlike go build, go run keeps the linked program in the build cache.
+			// Unlike go build, go run keeps the linked program in the build cache. It yields to the tests that hold real leases.
 			target := filepath.Join(bin, filepath.Base(program))
-			if _, err := run(s.dir, "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", program, target); err != nil {
+			if _, err := run(s.dir, "nice", "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", program, target); err != nil {
 				return err
 			}
 		}
