@@ -60,6 +60,9 @@ type incident struct {
 	orderly    bool // it begins like a deployment, which must be quiet for a minute
 	sudden     bool // a leader dies at its start, which 0.8 reports after maxElectionWindow
 	needsNodes bool
+
+	slowsClocks     bool // of the registry's writers
+	needsSameClocks bool // on the nodes and the job's host
 }
 
 var incidents = []incident{
@@ -89,10 +92,10 @@ var incidents = []incident{
 	{name: "no load ends", hits: aSet, raises: setAlerts, do: blow.blackOut, orderly: true},
 	{name: "a guard refuses every write", hits: aSet, raises: "SplitBrain", do: blow.refuseWrites},
 	{name: "the registrar is not scraped", hits: aTarget, raises: "NodeDown NodeNotReady", do: blow.hideRegistrar, needsNodes: true},
-	{name: "a leader restarts while clocks are behind", hits: aService, raises: failoverAlerts, do: blow.restartUnderSlowClocks},
+	{name: "a leader restarts while clocks are behind", hits: aService, raises: failoverAlerts, do: blow.restartUnderSlowClocks, slowsClocks: true},
 	{name: "the leader dies while clocks are ahead", hits: aService, raises: scopeAlerts, do: blow.dieUnderFastClocks, sudden: true},
 	{name: "a disk is full", hits: aDisk, raises: "disk-full", do: blow.fillDisk, needsNodes: true},
-	{name: "the job runs while clocks are ahead", hits: theJob, raises: jobAlerts + "job-blocked", do: blow.blockJob, needsNodes: true},
+	{name: "the job runs while clocks are ahead", hits: theJob, raises: jobAlerts + "job-blocked", do: blow.blockJob, needsNodes: true, needsSameClocks: true},
 }
 
 // A blow is one occurrence of an incident.
@@ -125,6 +128,8 @@ func (b blow) fitsInto(first blow) bool {
 	switch {
 	case b.needsNodes && b.d.cluster == nil:
 		return false
+	case b.needsSameClocks && first.slowsClocks, b.slowsClocks && first.needsSameClocks:
+		return false // a period blocks nothing if it had not begun by the registrar's clock
 	case b.app != nil:
 		// An orderly stop that cannot reach the registry is a death.
 		return b.app != first.app && (first.hits != theRegistry || b.sudden)
