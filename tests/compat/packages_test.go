@@ -22,7 +22,7 @@ func TestPythonNames(t *testing.T) {
 
 func pythonNames(t *testing.T, dir string) []string {
 	t.Helper()
-	return contentLines(mustRun(t, ".", "python3", "testdata/probe/names.py", dir))
+	return printedOnce(t, "python3", "testdata/probe/names.py", dir)
 }
 
 // TestNodeNames compares the exports of both module formats, and the members, arguments and options in the declarations.
@@ -36,8 +36,8 @@ func TestNodeNames(t *testing.T) {
 func nodeNames(t *testing.T, dir string) []string {
 	t.Helper()
 	today.nodePackage(t) // installs the tools once
-	tools := strings.TrimSpace(mustRun(t, today.dir, "ci/clients-node", "tools"))
-	return contentLines(mustRun(t, ".", "node", "testdata/probe/names.mjs", dir, filepath.Join(tools, "node_modules")))
+	tools := printedOnce(t, filepath.Join(today.dir, "ci/clients-node"), "tools")[0]
+	return printedOnce(t, "node", "testdata/probe/names.mjs", dir, filepath.Join(tools, "node_modules"))
 }
 
 // TestNameChecksFindBreaks renames some words in copies of a release's packages.

@@ -57,7 +57,7 @@ func TestExamplePrograms(t *testing.T) {
 }
 
 // tryExample compiles the program in dir against the working tree. It also runs the example embed, which needs no
-// cluster and checks its own results.
+// cluster and checks its own results. Releases with the same Go files share one result.
 func tryExample(t *testing.T, dir string) error {
 	t.Helper()
 	command := []string{"list", "-export"} // This compiles, and saves the time to link.
@@ -65,7 +65,10 @@ func tryExample(t *testing.T, dir string) error {
 		command = []string{"run"}
 	}
 	const at = "./tests/compat/testdata/example" // It exists only in the overlay.
-	_, err := run(today.dir, "go", append(command, "-trimpath", "-overlay", overlayOf(t, dir, at), at)...)
+	overlay, code := overlayOf(t, dir, at), mustRun(t, dir, "sh", "-c", "sha256sum ./*.go")
+	_, err := shared(command[0]+code, func() (string, error) {
+		return run(today.dir, "go", append(command, "-trimpath", "-overlay", overlay, at)...)
+	})
 	return err
 }
 
