@@ -11,9 +11,11 @@ import (
 	"testing"
 )
 
-// TestGoAPI compares every package that another module can import.
+// TestGoAPI compares every package that another module can import. With -short, it compares only the newest release,
+// which has passed the same comparison with all earlier ones.
 func TestGoAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r *source) {
+		skipUnlessLive(t, r)
 		report(t, r, checkGo, slices.DeleteFunc(goAPIChanges(t, r, today), raisesProtocol))
 	})
 }

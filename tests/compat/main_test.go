@@ -17,8 +17,8 @@
 //
 // TestFaults uses the same builds to run the clients under faults; see docs/internals/checks.md.
 //
-// With -short, the tests still compare the names and open the fixtures of every release. Upgrades, programs and outcomes then
-// cover only the newest release, on raft and PostgreSQL.
+// With -short, the tests still open the fixtures of every release, and compare its names outside the Go API. The Go API, upgrades,
+// programs and outcomes then cover only the newest release, on raft and PostgreSQL.
 package compat_test
 
 import (
