@@ -23,6 +23,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/api/apitest"
+	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/poll"
@@ -72,7 +73,7 @@ func newSite(tb testing.TB, folder string) *site {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := &site{tb: tb, node: apitest.New(tb), sessions: map[string]uint64{}, authority: authority, address: "127.0.0.1:0"}
+	s := &site{tb: tb, node: apitest.New(tb), sessions: map[string]uint64{}, authority: authority, address: freeAddress(tb)}
 	s.serve()
 	s.start()
 	s.save(folder)
@@ -119,7 +120,6 @@ func (s *site) start() {
 	if err != nil {
 		s.tb.Fatal(err)
 	}
-	s.address = l.Addr().String()
 	server := s.server
 	go func() { _ = server.Serve(l) }()
 }
@@ -203,14 +203,13 @@ func (s *site) write(folder, name string, data []byte) {
 	}
 }
 
-// freeAddress is one where nobody listens.
+// freeAddress returns an address that no other test uses. The kernel could give a port of its own choice to another server.
 func freeAddress(tb testing.TB) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := spawn.FreePorts(1)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
+	return fmt.Sprint("127.0.0.1:", port)
 }
 
 // nodeCommand changes the node: declare SCOPE..., join MEMBER, leave MEMBER, retire

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	ports "github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -110,11 +110,11 @@ func TestExitCodesTellWhyTheCommandDidNotRun(t *testing.T) {
 	try("host", "--no-wait", "--once", "k").expect(75, "omnirelay: another process leads")
 	try("other", "--no-wait", "--verbose=false", "--quiet").expect(75, "")
 
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := ports.FreePorts(1)
 	must(t, err)
-	must(t, closed.Close())
-	try("other", "--timeout", "200ms", "--grpc-url", closed.Addr().String()).expect(69, "no node")
-	try("other", "--no-wait", "--timeout", "200ms", "--grpc-url", closed.Addr().String()).expect(69, "no node")
+	closed := fmt.Sprint("127.0.0.1:", port)
+	try("other", "--timeout", "200ms", "--grpc-url", closed).expect(69, "no node")
+	try("other", "--no-wait", "--timeout", "200ms", "--grpc-url", closed).expect(69, "no node")
 
 	jobs[0].signal(syscall.SIGTERM)
 	jobs[0].expect(143, "up")
