@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -100,18 +101,21 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *request, who *streams.Sub
 // writes there is no deadline: HTTP/2 would reset an idle stream by it.
 func (s *Server) writeAndFlush(w http.ResponseWriter, text []byte) error {
 	conn, deadline := http.NewResponseController(w), time.Now().Add(s.o.WriteTimeout)
-	if err := conn.SetWriteDeadline(deadline); err != nil {
+	err := conn.SetWriteDeadline(deadline)
+	if errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("cannot stream on a connection without write deadlines: %w", err)
 	}
-	_, err := w.Write(text)
+	if err == nil {
+		_, err = w.Write(text)
+	}
 	if err == nil {
 		err = conn.Flush()
 	}
-	switch {
-	case err != nil && time.Now().Before(deadline):
-		return streams.ErrLeft
-	case err != nil:
+	if err != nil && !time.Now().Before(deadline) {
 		return streams.ErrCut
 	}
-	return conn.SetWriteDeadline(time.Time{})
+	if err != nil || conn.SetWriteDeadline(time.Time{}) != nil { // a closed connection also refuses a deadline
+		return streams.ErrLeft
+	}
+	return nil
 }
