@@ -1,5 +1,4 @@
 import { get } from 'node:https'
-import type { SecureContext } from 'node:tls'
 import { NodeAgent } from './agent.js'
 import { readJson, type Answer } from './answer.js'
 import { messageOf } from './errors.js'
@@ -20,7 +19,7 @@ class Trials {
   #acceptedUntil = -Infinity
   #quietUntil = -Infinity
 
-  constructor(readonly end: number, private readonly context: SecureContext) {}
+  constructor(readonly end: number) {}
 
   /** Whether the node has recently accepted the certificate. If not, it starts an attempt when one is due. */
   havePassed(settings: Settings, url: URL): boolean {
@@ -37,10 +36,11 @@ class Trials {
     return false
   }
 
+  // It uses the current files, because a corrected certificate may have the same dates.
   // It makes a call, because a handshake ends before the node has checked the certificate.
   async #attempt(settings: Settings, url: URL): Promise<void> {
     const bearer = await settings.bearer(), headers = bearer ? { Authorization: `Bearer ${bearer}` } : {}
-    const agent = new NodeAgent(settings.ttl, { secureContext: this.context })
+    const agent = new NodeAgent(settings.ttl, { secureContext: settings.credentials()?.context })
     const answer = await new Promise<Answer>((resolve, reject) => {
       get(new URL('/control/nodes', url), { agent, headers, signal: AbortSignal.timeout(trialTimeout) }, body => {
         resolve({ status: body.statusCode ?? 0, headers: body.headers, body })
@@ -77,9 +77,9 @@ export class DatedAgent extends NodeAgent {
   }
 
   #findTrials(): Trials | undefined {
-    const { context, validity } = this.settings.credentials() ?? {}, key = `${this.url.origin} ${String(this.settings.certFile)}`
-    if (!context || !validity || validity.start > Date.now() || validity.end <= this.#end) return undefined
-    if (trialsOf.get(key)?.end !== validity.end) trialsOf.set(key, new Trials(validity.end, context))
+    const { validity } = this.settings.credentials() ?? {}, key = `${this.url.origin} ${String(this.settings.certFile)}`
+    if (!validity || validity.start > Date.now() || validity.end <= this.#end) return undefined
+    if (trialsOf.get(key)?.end !== validity.end) trialsOf.set(key, new Trials(validity.end))
     return trialsOf.get(key)
   }
 }

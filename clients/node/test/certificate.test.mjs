@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
@@ -40,9 +41,13 @@ export default function () {
       const child = start('omnirelay', ['cert', ...command.split(' ')], { cwd })
       assert.equal(await child.exited, 0, child.said)
     }
-    await cert('issue member member-1 --out refused --valid 95s')
+    const end = file => new X509Certificate(readFileSync(join(cwd, file))).validTo
     await cert('ca dev --dir untrusted')
-    await cert('issue member member-1 --dir untrusted --out refused')
+    await until('two certificates with the same dates', async () => {
+      await Promise.all(['--dir untrusted --out refused', '--out accepted'].map(flags => cert(`issue member member-1 --force ${flags}`)))
+      return end('untrusted/refused.pem') === end('accepted.pem')
+    })
+    await cert('issue member member-1 --out refused --valid 95s')
     t.after(() => stop.abort())
     const options = { cert: join(cwd, 'refused.pem'), key: join(cwd, 'refused-key.pem'), signal: stop.signal, log: text => logs.push(text) }
     const events = watch('refused/other', options)
@@ -53,7 +58,7 @@ export default function () {
       assert.match(await until('a warning', () => logs[0]), /cannot connect with the renewed certificate.*refused.pem at /)
       await lead('refused/other', () => elected, { ttl: 60_000 })
       await events.return()
-      await cert('issue member member-1 --out refused --force')
+      for (const suffix of ['-key.pem', '.pem']) copyFileSync(join(cwd, `accepted${suffix}`), join(cwd, `refused${suffix}`))
       await until("the end of the nodes' warning", async () => !(await api('status')).expiringCertificates?.length)
       assert.ok(!lease.signal.aborted)
     }, { ...options, ttl: 20_000 })
