@@ -55,6 +55,14 @@ func (j *journal) logf(format string, args ...any) {
 	fmt.Fprintf(&j.log, "%.3f %s\n", j.clock.At(time.Now()).Seconds(), fmt.Sprintf(format, args...))
 }
 
+// lastMessages returns the last lines that a call's player has printed, because a seed may not fail again with -logs. mu is held.
+func (j *journal) lastMessages(c *record) string {
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(j.log.String())), func(line string) bool {
+		return !strings.Contains(line, " "+c.player.name+": ")
+	})
+	return strings.Join(lines[max(len(lines)-20, 0):], "")
+}
+
 // register gives the orders their ids, and returns the record of the first.
 func (j *journal) register(a *player, orders []order) *record {
 	j.mu.Lock()

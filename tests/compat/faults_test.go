@@ -229,7 +229,8 @@ func (r *trial) report(h judge.History) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range h.Findings() {
-		r.t.Errorf("%v\n%+v", f, r.records[f.Call.ID].order)
+		c := r.records[f.Call.ID]
+		r.t.Errorf("%v\n%+v\n%s", f, c.order, r.lastMessages(c))
 	}
 	// A broken player must not pass for a correct one.
 	if i := slices.IndexFunc(r.records, func(c *record) bool { return len(c.events) == 0 && c.player.killed.IsZero() }); i >= 0 && !r.t.Failed() {
