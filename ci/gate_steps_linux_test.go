@@ -53,6 +53,14 @@ func TestAStepOverItsBudgetIsMarkedAndPasses(t *testing.T) {
 	}
 }
 
+func TestASignalStopsTheRunningStep(t *testing.T) {
+	const script = `source ci/steps.bash; step a "kill -TERM $$; sleep 60; echo ran-a"; step b "echo ran-b"; run_steps`
+	got := shell(t, "bash -c '"+script+"' 2>&1 || echo exit $?")
+	if strings.Contains(got, "\nran-") || !strings.HasSuffix(got, "exit 130\n") {
+		t.Errorf("the steps print:\n%s\nwant exit code 130 before any step has finished", got)
+	}
+}
+
 func TestStepsReportEveryFailure(t *testing.T) {
 	const script = `source ci/steps.bash; step a "exit 3" "echo ran-a"; step b "echo ran-b"; run_steps "$@"`
 	for arguments, want := range map[string]string{

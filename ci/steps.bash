@@ -142,7 +142,8 @@ run_steps() {
 
   for name; do [ "${lane_of[$name]}" = 0 ] || used[${lane_of[$name]}]=1; done
   [ ${#used[@]} -gt 1 ] || used=() # a single lane prints its output as it comes
-  for name; do [ -n "${used[${lane_of[$name]}]:-}" ] || run_step "$name" 0; done
+  # The shell runs a trap during wait, but not during a command in the foreground.
+  for name; do [ -n "${used[${lane_of[$name]}]:-}" ] || { run_step "$name" 0 & wait $!; }; done
   for number in "${!used[@]}"; do run_lane "$number" "$@" & done
   wait
   kill_left_behind
