@@ -198,6 +198,9 @@ func (j *jobCall) awaitPeriod(ctx context.Context) bool {
 	start := j.Period.current(now.Add(-wallclock.Delay(ctx)))
 	j.run = JobRun{Key: start.Format(time.RFC3339Nano), PeriodStart: start}
 	j.period, j.schedule = durationpb.New(j.Period.length()), j.Period.String()
+	if start.After(now) {
+		defer j.markEarly()()
+	}
 	return backoff.Sleep(ctx, max(start.Sub(now), 0))
 }
 

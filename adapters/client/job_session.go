@@ -23,6 +23,7 @@ const (
 type jobs struct {
 	calls    map[string]*jobCall   // by scope, the call whose turn it is
 	lines    map[string][]*jobCall // by scope, the calls that wait for their turn
+	early    []*jobCall            // the calls that wait for their period to begin
 	strays   map[string]bool       // see noteStray
 	sessions []*jobSession         // only in direct mode
 	opening  string                // the request id that concurrent takes share, so that they open one session

@@ -25,20 +25,36 @@ func (c *Client) noteAnswer() {
 	c.contact.Heard()
 }
 
-// endWait implements [overtime.EndWait].
+// markEarly denies the call overtime until unmark is called, because no try can begin before its period does.
+func (j *jobCall) markEarly() (unmark func()) {
+	c := j.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.jobs.early = append(c.jobs.early, j)
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.jobs.early = slices.DeleteFunc(c.jobs.early, func(other *jobCall) bool { return other == j })
+	}
+}
+
+// endWait implements [overtime.EndWait]. The call runs in another goroutine, which may not have got as far as its first try.
 func (c *Client) endWait(scope string) (mayWin bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if j := c.jobs.calls[scope]; j != nil && j.state != jobCampaigning {
 		j.timedOut.Store(true)
-		return j.state != jobQueued && j.state != jobWatching
+		return j.state != jobWatching
 	}
 	now := c.clock.Now()
 	if _, holds := c.member.Holds(scope, now); holds {
 		return true
 	}
-	campaigns := c.jobs.calls[scope] != nil || slices.ContainsFunc(c.runs, func(r *run) bool {
+	stands := slices.ContainsFunc(c.runs, func(r *run) bool {
 		return slices.ContainsFunc(r.selectors, func(sel *logpb.Selector) bool { return sel.GetId() == scope })
 	})
-	return campaigns && !isLimit(c.trouble) && (c.member.Until(now) <= now || c.member.Unanswered(scope))
+	if !stands {
+		return !slices.ContainsFunc(c.jobs.early, func(j *jobCall) bool { return j.Scope.ID == scope })
+	}
+	return !isLimit(c.trouble) && (c.member.Until(now) <= now || c.member.Unanswered(scope))
 }

@@ -5,7 +5,7 @@ var (
 	// OfClient returns the contact of a *client.Client.
 	OfClient func(client any) *Contact
 	// EndWait keeps a job of a *client.Client that watches a scope from taking it. It reports whether the client has won the
-	// scope, or may yet win it with a request that is under way.
+	// scope, or may yet win it with its first try or a request that is under way.
 	EndWait func(client any, scope string) (mayWin bool)
 	// ObserveChannel changes a *transport.ChannelOptions, so that its channel reports the progress of handshakes to c.
 	ObserveChannel func(options any, c *Contact)
