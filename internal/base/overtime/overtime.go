@@ -90,6 +90,9 @@ func (c *Contact) Remaining() time.Duration {
 func (c *Contact) Extend(ctx, least context.Context, limit time.Time) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(least, func() {
+		if deadline, ok := least.Deadline(); ok { // a pause may have hidden an answer that came before it
+			c.expect(min(time.Since(deadline), Silence))
+		}
 		c.Await(ctx, limit)
 		cancel(least.Err())
 	})
@@ -109,14 +112,21 @@ func (e extended) Err() error {
 // Value hides the inner context from package context, which would otherwise pass its error on to derived ones.
 func (e extended) Value(key any) any { return context.WithoutCancel(e.Context).Value(key) }
 
-// Await returns when the registry is silent, limit has passed or ctx has ended.
+// Await returns when the registry is silent, limit has passed or ctx has ended. A paused process cannot hear answers, so a pause
+// counts as at most a tenth of [Silence].
 func (c *Contact) Await(ctx context.Context, limit time.Time) {
 	for {
-		if left := min(c.Remaining(), time.Until(limit)); left <= 0 || !backoff.Sleep(ctx, left) {
+		left := c.Remaining()
+		step := min(left, Silence/10, time.Until(limit))
+		if step <= 0 || !sleep(ctx, step) {
 			return
 		}
+		c.expect(left - step)
 	}
 }
+
+// sleep is replaced by tests.
+var sleep = backoff.Sleep
 
 type contactKey struct{}
 

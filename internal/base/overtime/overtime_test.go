@@ -49,3 +49,39 @@ func TestOvertimeLastsWhileTheRegistryAnswers(t *testing.T) {
 		})
 	}
 }
+
+func TestAPauseIsNotSilence(t *testing.T) {
+	const pause = time.Second
+	defer func() { sleep = backoff.Sleep }()
+	for at := time.Duration(0); at < Silence-Silence/10; at += Silence / 20 {
+		synctest.Test(t, func(t *testing.T) {
+			c, began := NewContact(), time.Now()
+			sleep = func(ctx context.Context, d time.Duration) bool {
+				if now := time.Since(began); now <= at && at < now+d {
+					d = at + pause - now
+				}
+				return backoff.Sleep(ctx, d)
+			}
+			read := at + pause + time.Millisecond // the answer has been waiting in the socket
+			defer time.AfterFunc(read, c.Heard).Stop()
+			if c.Await(t.Context(), began.Add(Limit)); time.Since(began) != read+Silence {
+				t.Errorf("with a pause at %v: silent after %v, want %v", at, time.Since(began), read+Silence)
+			}
+		})
+	}
+}
+
+func TestAPauseAcrossTheTimeoutIsNotSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewContact()
+		least, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		time.Sleep(2 * time.Second)
+		woke := time.Now()
+		extra, cancel := c.Extend(t.Context(), least, woke.Add(Limit))
+		defer cancel()
+		if <-extra.Done(); time.Since(woke) != Silence {
+			t.Errorf("gave up %v after the pause, want %v", time.Since(woke), Silence)
+		}
+	})
+}
