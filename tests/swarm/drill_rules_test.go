@@ -184,7 +184,8 @@ func (d *drill) judgeOutages(s *sight) {
 			continue
 		}
 		// A registry cannot time what happened in its absence, so such an outage begins again at its return.
-		away, wasAway := d.registryAway(span{s.at, s.at}), d.registryAway(span{s.at - heardWithin, s.at + monitorTimeout})
+		scraped := s.at + monitorTimeout // a scrape may succeed although it began before the return
+		away, wasAway := d.registryAway(span{s.at, s.at}) && d.registryAway(span{scraped, scraped}), d.registryAway(span{s.at - heardWithin, scraped})
 		if wasAway && !away && d.registryAway(span{o.from, o.from + heardWithin}) {
 			continue
 		}
