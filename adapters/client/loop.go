@@ -112,6 +112,8 @@ func (c *Client) expect(command *logpb.Command) {
 		}
 	case len(command.GetOpenSession().GetStands()) > 0:
 		// No run ends: the member finds the cause by sending the opening and each stand separately.
+	case command.GetResign() != nil && core.SessionID(command.GetResign().GetSession()) != c.member.Session():
+		// No run depends on a session that was lost.
 	default:
 		c.asked[command.GetRequestId()] = nil
 	}

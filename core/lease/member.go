@@ -84,7 +84,7 @@ type Member struct {
 	grants      grants
 	// givenUp holds, for each scope, the highest fence that was given up and whose resignation is
 	// not yet answered. The member does not lead under it again, whatever a view says.
-	givenUp map[string]uint64
+	givenUp map[string]release
 	lapsed  map[uint64]bool // the fences of MarkLapsed, until the registry has ended their leaderships
 	failed  map[uint64]bool // likewise, of MarkFailed
 	// rests holds the scopes that the application could not lead now; confirmedRests holds those for which the
@@ -100,6 +100,8 @@ type Member struct {
 	finishing             []*finishing
 	resignations          uint64 // number of the latest request
 	reports               reports
+
+	leftovers []*logpb.Resign // of the lapsed session, until they are answered
 
 	candidacies []*candidacy
 	lastIntent  uint64 // number of the latest intent
@@ -185,7 +187,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	}
 	return &Member{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, pace: cfg.TTL, dueAt: now,
-		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, confirmedRests: map[string]bool{}, preparing: map[string]uint64{},
+		keepaliveAt: core.Never, givenUp: map[string]release{}, rests: map[string]bool{}, confirmedRests: map[string]bool{}, preparing: map[string]uint64{},
 		prepared: map[string]bool{}, lapsed: map[uint64]bool{}, failed: map[uint64]bool{},
 	}, nil
 }

@@ -122,7 +122,7 @@ func (m *Member) handleFinishReply(name string, answer *core.Result) {
 		}
 		delete(m.lapsed, o.Fence)
 		delete(m.failed, o.Fence)
-		if m.givenUp[o.Scope] == o.Fence {
+		if m.givenUp[o.Scope].fence == o.Fence {
 			delete(m.givenUp, o.Scope)
 		}
 		m.reportChange(MemberChange{Kind: ChangeFinished, Token: core.Token{Scope: o.Scope, Fence: o.Fence}, Reason: answer.Message})

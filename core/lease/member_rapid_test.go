@@ -35,6 +35,7 @@ type memberMachine struct {
 	cursor     uint64
 	view       map[string]core.Grant
 	givenUp    map[string]uint64
+	leftovers  map[string]uint64 // givenUp of the lapsed session
 	closed     bool
 	fence      uint64
 	gained     map[string]uint64 // according to the changes reported to the application
@@ -95,7 +96,7 @@ func (m *memberMachine) lapse() {
 		end = m.leaseUntil
 	}
 	if m.session != 0 && !m.closed && m.now >= end {
-		m.lapsed = m.session
+		m.lapsed, m.leftovers = m.session, m.givenUp
 		m.forget()
 	}
 }
@@ -129,7 +130,7 @@ func (m *memberMachine) take(t *rapid.T) {
 			continue
 		}
 		if o := msg.Command.GetOpenSession(); o != nil {
-			if m.session != 0 || (m.asked && m.openID != msg.Command.RequestId) {
+			if m.session != 0 || len(m.resigning) > 0 || (m.asked && m.openID != msg.Command.RequestId) {
 				t.Fatalf("opens as %s; asked as %s, session %d", msg.Command.RequestId, m.openID, m.session)
 			}
 			if core.SessionID(o.Replaces) != m.lapsed {
@@ -137,7 +138,10 @@ func (m *memberMachine) take(t *rapid.T) {
 			}
 			m.asked, m.openID = true, msg.Command.RequestId
 		}
-		if r := msg.Command.GetResign(); r != nil {
+		if r := msg.Command.GetResign(); r != nil && m.session == 0 && !m.closed {
+			m.checkLeftover(t, r)
+			m.resigning[msg.Command.RequestId] = r
+		} else if r != nil {
 			if again := m.resigning[msg.Command.RequestId]; again != nil && !proto.Equal(again, r) {
 				t.Fatalf("request %s was %v, and is %v", msg.Command.RequestId, again, r)
 			}
@@ -152,6 +156,15 @@ func (m *memberMachine) take(t *rapid.T) {
 	}
 	for _, c := range out.Changes {
 		m.changed(t, c)
+	}
+}
+
+// checkLeftover fails unless a resignation between two sessions repeats what the lapsed one had given up.
+func (m *memberMachine) checkLeftover(t *rapid.T, r *logpb.Resign) {
+	for i, l := range r.GivenUp {
+		if core.SessionID(r.Session) != m.lapsed || m.leftovers[l.Scope] != l.Fence || r.Rests[i] != l.Scope {
+			t.Fatalf("resigns %v, but session %d has lapsed after giving up %v", r, m.lapsed, m.leftovers)
+		}
 	}
 }
 
@@ -202,7 +215,7 @@ func (m *memberMachine) answerResignation(t *rapid.T) {
 	code := rapid.SampledFrom([]core.Code{core.CodeOK, core.CodeOK, core.CodeNotLeader, core.CodeOverloaded, core.CodeTooOld}).Draw(t, "code")
 	m.cursor++
 	m.m.Step(m.now, core.ReplicaMessage{Reply: &core.Reply{RequestID: id, Result: &core.Result{Code: string(code), Revision: m.cursor}}})
-	if code == core.CodeOK || code == core.CodeNotLeader {
+	if isLeftover := m.session == 0; code == core.CodeOK || code == core.CodeNotLeader || isLeftover && code == core.CodeTooOld {
 		for _, l := range m.resigning[id].GivenUp {
 			if m.view[l.Scope].Fence <= l.Fence {
 				delete(m.view, l.Scope)

@@ -13,6 +13,12 @@ import (
 // takes few.
 const maxResigning = 16
 
+// release is a grant that was given up.
+type release struct {
+	fence   uint64
+	mayIdle bool // it was held, and is not a shard, which needs a leader in any case
+}
+
 // resignation is a request to give up scopes. It is repeated until it is answered.
 type resignation struct {
 	id           string
@@ -32,15 +38,15 @@ func (m *Member) GiveUp(scope string, fence uint64) {
 		m.grants.remove(scope)
 		m.reportLoss(g.Token, core.ReasonResigned)
 	}
-	if m.givenUp[scope] >= fence {
+	if m.givenUp[scope].fence >= fence {
 		return
 	}
-	m.givenUp[scope] = fence
+	m.givenUp[scope] = release{fence: fence, mayIdle: seen && g.ScopeKind != core.KindShard}
 	m.unsentResigns = append(m.unsentResigns, &logpb.Leadership{Scope: scope, Fence: fence})
 }
 
 // Resigning reports whether a scope was given up and the registry has not confirmed that yet.
-func (m *Member) Resigning(scope string) bool { return m.givenUp[scope] != 0 }
+func (m *Member) Resigning(scope string) bool { return m.givenUp[scope].fence != 0 }
 
 // resignationsWait reports whether resignations must wait for candidacies and withdrawals; see RepeatStands.
 func (m *Member) resignationsWait() bool {
@@ -163,7 +169,7 @@ func (m *Member) handleResignReply(id string, code core.Code) {
 	for _, l := range m.resigning[i].givenUp {
 		delete(m.lapsed, l.Fence)
 		delete(m.failed, l.Fence)
-		if m.givenUp[l.Scope] == l.Fence {
+		if m.givenUp[l.Scope].fence == l.Fence {
 			delete(m.givenUp, l.Scope)
 		}
 	}

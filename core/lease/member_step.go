@@ -116,7 +116,7 @@ func (m *Member) take(g core.Grant) {
 	if old, had := m.grants.get(g.Scope); had && old.Fence != g.Fence {
 		m.drop(g.Scope)
 	}
-	if g.Fence <= m.givenUp[g.Scope] {
+	if g.Fence <= m.givenUp[g.Scope].fence {
 		return
 	}
 	if g.Prepare {
@@ -193,10 +193,11 @@ func (m *Member) handleReply(r *core.Reply) {
 	}
 	m.cursor = max(m.cursor, r.Result.Revision)
 	code := core.Code(r.Result.Code)
-	if code == core.CodeUnavailable || code == core.CodeOverloaded || code == core.CodeUnsupported || code == core.CodeHalted {
-		return // it will be sent again
-	}
 	switch {
+	case strings.HasPrefix(what, "leftover-"):
+		m.handleLeftoverReply(what, r.Result)
+	case code == core.CodeUnavailable || code == core.CodeOverloaded || code == core.CodeUnsupported || code == core.CodeHalted:
+		// It will be sent again.
 	case what == "open":
 		m.handleOpenReply(r.Result)
 	case what == "close":

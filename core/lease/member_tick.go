@@ -78,6 +78,10 @@ func (m *Member) open() {
 
 func (m *Member) sendOpen() {
 	m.dueAt = m.now.Add(m.retryAfter())
+	if len(m.leftovers) > 0 {
+		m.sendLeftovers()
+		return
+	}
 	m.command(m.requestID("open"), &logpb.Command{Base: m.openBase, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
 		MemberId: m.cfg.MemberID, Address: m.cfg.Address, Labels: m.cfg.Labels, Weight: m.cfg.Weight, TtlNs: int64(m.cfg.TTL), Replaces: uint64(m.cfg.Replaces), Stands: m.openCandidacies, Rests: m.openRests, Prepares: m.cfg.Prepares,
 		Process: m.cfg.Process,
@@ -157,6 +161,7 @@ func (m *Member) noticeLapse() {
 		return
 	}
 	m.cfg.Replaces = m.session
+	m.keepLeftovers()
 	m.loseSession(ReasonLeaseLapsed)
 }
 
