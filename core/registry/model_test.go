@@ -114,7 +114,8 @@ func (m *registryMachine) commandOf(t *rapid.T, kind string) *logpb.Command {
 		if !coretest.OftenFalse.Draw(t, "by rule") {
 			tr.ToMember = coretest.SomeMember.Draw(t, "to")
 			if rapid.Bool().Draw(t, "to a session") {
-				tr.ToSession = m.someSession(t)
+				// Only the rebalancer names a session, and it plans with those that have been opened.
+				tr.ToSession = min(m.someSession(t), registrytest.Machine(m.g).State.NextSession-1)
 			}
 		}
 		if coretest.OftenFalse.Draw(t, "with fence") {
