@@ -21,6 +21,7 @@ type Census struct {
 	pooling   bool
 	sets      map[string]tables.SetCount
 	cordons   map[string]*logpb.ScopeCordon
+	jobs      []*logpb.Job
 	// Only the keys of these maps may be read.
 	idle, kept map[string]*scope
 }
@@ -29,7 +30,7 @@ type Census struct {
 func (g *Registry) Census(wallNs int64) *Census {
 	c := &Census{
 		listing: g.List(), pooling: g.m.Follows(rule.ShardsInSteps), sets: maps.Clone(g.m.Sets), cordons: maps.Clone(g.m.State.ScopeCordons),
-		idle: maps.Clone(g.m.Demand.Idle), kept: maps.Clone(g.m.Demand.Kept),
+		idle: maps.Clone(g.m.Demand.Idle), kept: maps.Clone(g.m.Demand.Kept), jobs: slices.Clone(g.m.State.Jobs),
 	}
 	for _, p := range c.listing.sessions {
 		s := g.m.Sessions[core.SessionID(p.Id)]
@@ -76,13 +77,25 @@ func (c *Census) Each(visit func(*CensusEntry)) {
 				index = c.indexCandidacies()
 			}
 			e.Vacancy, e.Idle = c.whyVacant(&sc, index), c.idle[p.Spec.Id] != nil || c.kept[p.Spec.Id] != nil
-			e.Idle = e.Idle || longDeadLock(p, c.diagnosis.wallNs) && !index.named[p.Spec.Id]
+			e.Idle = e.Idle || !index.named[p.Spec.Id] &&
+				(longDeadLock(p, c.diagnosis.wallNs) || endedWell(p, c.lastRun(p, index), c.diagnosis.wallNs))
 		}
 		if !e.Idle && c.cordons[p.Spec.Id] == nil {
 			e.Outage, e.Unserved = outageOf(e.Scope, c.diagnosis.wallNs)
 		}
 		visit(&e)
 	}
+}
+
+// lastRun returns the last run of an abandoned scope, if it is a job. Most censuses have no such scope, and so index no jobs.
+func (c *Census) lastRun(p *logpb.Scope, x *censusIndex) *logpb.Run {
+	if p.Abandoned && x.lastRuns == nil {
+		x.lastRuns = make(map[string]*logpb.Run, len(c.jobs))
+		for _, job := range c.jobs {
+			x.lastRuns[job.Scope] = job.LastRun
+		}
+	}
+	return x.lastRuns[p.Spec.Id]
 }
 
 // TroubledWorkers lists all the workers of [Registry.TroubledWorkers].
@@ -93,8 +106,9 @@ func (c *Census) TroubledWorkers() []TroubledWorker {
 // censusIndex is a census's own copy of the candidacy lists.
 type censusIndex struct {
 	eligible, barred tables.CandidacyIndex
-	named            map[string]bool // the ids that selectors ask for
-	labels           []string        // the keys of the labels that selectors ask for
+	named            map[string]bool       // the ids that selectors ask for
+	labels           []string              // the keys of the labels that selectors ask for
+	lastRuns         map[string]*logpb.Run // by scope; see [Census.lastRun]
 
 	// Shards are declared in runs, so most have the same contenders as the previous scope.
 	last       *logpb.ScopeSpec

@@ -125,11 +125,18 @@ func longDeadLock(p *logpb.Scope, wallNs int64) bool {
 	return p.Lock && p.Abandoned && wallNs != unknownWall && time.Duration(wallNs-p.VacantSinceNs) >= deadLockShown
 }
 
-// IdleAt is like [Registry.Idle], but includes an undeclared lock whose holder died an hour or more before wallNs, a time in
-// Unix nanoseconds, unless a session waits for it.
+// endedWell reports whether a scope is abandoned only because the result of its run arrived after the lease had ended, and
+// that result shows that no work was cut short. It counts as idle unless a session waits for it.
+func endedWell(p *logpb.Scope, last *logpb.Run, wallNs int64) bool {
+	return p.Abandoned && wallNs != unknownWall && last.GetFence() == p.Fence && (last.GetUnstarted() || last.GetResult() == logpb.Run_RESULT_SUCCEEDED)
+}
+
+// IdleAt is like [Registry.Idle], but includes two more kinds of undeclared scopes, unless a session waits for them: a lock whose
+// holder died an hour or more before wallNs, a time in Unix nanoseconds, and a job whose success was recorded after its lease had ended.
 func (g *Registry) IdleAt(scope string, wallNs int64) bool {
 	sc := g.m.Scopes[scope]
-	return g.Idle(scope) || sc != nil && longDeadLock(sc.Scope, wallNs) && g.m.Demand.Named[scope] == 0
+	return g.Idle(scope) || sc != nil && g.m.Demand.Named[scope] == 0 &&
+		(longDeadLock(sc.Scope, wallNs) || endedWell(sc.Scope, g.m.Jobs.Get(scope).GetLastRun(), wallNs))
 }
 
 // IdleScopes returns the number of idle scopes. See [Registry.Idle].
