@@ -25,6 +25,10 @@ async function endOf(call, field) {
     }
     process.stdin.resume()
     await leadership.${calls[call]}.catch(() => {})`)
+  return await recordedEnd(scope, child)
+}
+
+async function recordedEnd(scope, child) {
   const { kind, reason } = await until('the end of the leadership', async () =>
     (await api(`audit?scope=${scope}`)).records.find(record => ['EXPIRED', 'STEPPED_DOWN'].includes(record.kind)))
   child.kill()
@@ -37,6 +41,22 @@ export default function () {
       assert.equal(await endOf(call, 'lapsed'), 'EXPIRED lease-lapsed')
     })
   }
+
+  it('a lock whose work ended in time is released in order, although the lease lapses first', async () => {
+    const scope = 'lapse/late-release', child = script(`
+      const inside = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
+      const { Nodes } = await inside('nodes.js'), { Unavailable } = await inside('errors.js'), { command } = Nodes.prototype
+      const scope = '${scope}', work = () => {}, real = performance.now.bind(performance)
+      let lost = 0
+      Nodes.prototype.command = async function (path, ...rest) {
+        if (!path.endsWith('/resign') || ++lost > 2) return command.call(this, path, ...rest)
+        performance.now = () => real() + 0.8 * ${ttl}
+        throw new Unavailable('lost')
+      }
+      process.stdin.resume()
+      await leadership.${calls.lead}`)
+    assert.equal(await recordedEnd(scope, child), 'STEPPED_DOWN resigned')
+  })
 
   it('a node that does not know the field gets a plain release', async () => {
     assert.equal(await endOf('run', 'future'), 'STEPPED_DOWN session-closed')

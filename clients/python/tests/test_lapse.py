@@ -30,12 +30,32 @@ with contextlib.suppress(leadership.LeaseEnded):
 input()
 """
 
+# The first release is lost, and the lease lapses meanwhile.
+LATE_RELEASE = f"""
+import sys, leadership
+from leadership import _clock, _link, _nodes
+real, command = _clock.now, _link.Link.command
+
+async def losing(self, path, *rest):
+    if path.endswith("/resign") and _clock.now is real:
+        _clock.now = lambda: real() + 0.85 * {LONG_TTL}
+        raise _nodes.Unavailable("lost")
+    return await command(self, path, *rest)
+_link.Link.command = losing
+
+with leadership.lead(sys.argv[1], ttl={LONG_TTL}):
+    pass
+input()
+"""
+
 
 class LapseTest(ClusterCase):
     def end_of(self, call: str, field: str) -> str:
         scope = f"{self.scope}/{call}"
         self.python(PROGRAM, call, scope, field)
+        return self.recorded_end(scope)
 
+    def recorded_end(self, scope: str) -> str:
         def ends() -> list[str]:
             records = self.cluster.call(f"audit?scope={scope}")["records"]
             return [f"{r['kind']} {r['reason']}" for r in records if r["kind"] in ("EXPIRED", "STEPPED_DOWN")]
@@ -45,6 +65,10 @@ class LapseTest(ClusterCase):
     def test_a_lapse_is_recorded_as_an_expiry(self) -> None:
         for call in "run", "once", "lead":
             self.assertEqual(self.end_of(call, "lapsed"), "EXPIRED lease-lapsed", call)
+
+    def test_work_that_ended_in_time_is_released_in_order_although_the_lease_lapses_first(self) -> None:
+        self.python(LATE_RELEASE, self.scope)
+        self.assertEqual(self.recorded_end(self.scope), "STEPPED_DOWN resigned")
 
     def test_a_node_that_does_not_know_the_field_gets_a_plain_release(self) -> None:
         for call, reason in ("run", "session-closed"), ("once", "resigned"):

@@ -25,6 +25,7 @@ UNSTARTED: Json = {"succeeded": False, "unstarted": True, "error": "the work was
 
 _ROOM = 16_000  # bytes; a session may have 256 selectors of 16 KiB in all
 _MAX_SPENT = 1 << 14  # scopes
+_MAX_LEFTOVERS = 100  # in one request, which must hold each scope twice
 _RELEASE_AGAIN = 1  # seconds after which a view should no longer show a released leadership
 # A node checks the grant for a candidacy before its session. No session has this id, so a request changes nothing.
 _CHECK_GRANT = f"/control/sessions/{2**53 - 1}/stand"
@@ -86,6 +87,7 @@ class SharedSession(Campaign):
         self.granted_ttl = float(opened["ttl"].removesuffix("s"))
         self.offers: dict[str, int] = {}  # by scope, the size of each pending take that may begin a run here
         self._slots: set[Slot] = set()
+        self._leftovers: dict[int, str] = {}  # by fence, the locks whose work ended in time, until their release is answered
         self._spent: dict[str, tuple[int, float]] = {}  # by scope, the latest released fence, and when to release it again
         self._used, self._occupied = _clock.now(), 0
         self._is_retired = False
@@ -121,17 +123,30 @@ class SharedSession(Campaign):
         if self.state.stopping:
             self.monitor.notify()
 
+    def begin_release(self, slot: Slot) -> None:
+        """Note that the work of a lock is over. A lapse of the lease from now on has cut nothing short."""
+        if slot.fence and not self.state.has_ended(_clock.now()):
+            self._leftovers[slot.fence] = slot.scope
+
     async def command(self, link: Link, verb: str, body: Json, give_up: Condition, optional: tuple[str, ...] = ()) -> Json:
-        if verb == "resign" and self.state.has_ended(_clock.now()):
+        fences = [claim["fenceToken"] for claim in body.get("givenUp", ()) if claim["fenceToken"] in self._leftovers]
+        if verb == "resign" and self.state.has_ended(_clock.now()) and not fences:
             body, optional = body | self.state.session.release_fields(), OF_RELEASE
         try:
-            return await link.command(f"{self.path}/{verb}", body, give_up, optional)
+            answer = await link.command(f"{self.path}/{verb}", body, give_up, optional)
         except Refused as refusal:
+            self._forget(fences)
             if refusal.code == "session-ended" or (refusal.code in SESSION_IS_OVER and verb in ("stand", "resign")):
                 self.end_session(self.state.session, refusal)
             if older := _old_nodes.without_unstarted(body, refusal):
                 return await self.command(link, verb, older, give_up)
             raise
+        self._forget(fences)
+        return answer
+
+    def _forget(self, fences: list[int]) -> None:
+        for fence in fences:
+            self._leftovers.pop(fence, None)
 
     def _survives(self, refusal: Refused) -> bool:
         """Nodes renew the session again once it has released the scopes whose grants were removed."""
@@ -207,13 +222,24 @@ class SharedSession(Campaign):
             await self._release(link, scope)
         self._closing = self.state.stopping = self.state.session.ended = True
         self.monitor.notify()
-        give_up = self._pool.patience(_OUTLAST_STORE if self._pool.is_direct else max(self.granted_ttl, 1))
         with contextlib.suppress(Unavailable, Refused):  # the session then expires
+            if self.state.session.lapsed:
+                await self._release_leftovers(link)
+            give_up = self._pool.patience(_OUTLAST_STORE if self._pool.is_direct else max(self.granted_ttl, 1))
             await link.command(f"{self.path}/close", self.state.session.release_fields(), give_up, OF_RELEASE)
         self._done = True
         self.monitor.notify()
         await until(lambda: not self.offers)  # their answers must not make it look new
         self._pool.closed(self)
+
+    async def _release_leftovers(self, link: Link) -> None:
+        """The close would record them as expired, and they would alert. The rests keep a candidacy from winning them again."""
+        give_up = self._pool.patience(_OUTLAST_STORE)
+        claims = [{"scope": scope, "fenceToken": fence} for fence, scope in self._leftovers.items()]
+        for first in range(0, len(claims), _MAX_LEFTOVERS):
+            part = claims[first : first + _MAX_LEFTOVERS]
+            with contextlib.suppress(Refused):
+                await self.command(link, "resign", {"givenUp": part, "rests": [claim["scope"] for claim in part]}, give_up)
 
     async def _release(self, link: Link, scope: str) -> None:
         session = self.state.session
