@@ -15,6 +15,8 @@ import (
 const (
 	// keepJobSession is how long a session that has just been used stays open for the next job.
 	keepJobSession = 2 * time.Second
+	// outlastStore is how long a session goes on trying to report a result. No lease runs out while the store is down.
+	outlastStore = time.Hour
 	// maxJobMessages limits the messages that wait between a job session and its copy, in each direction.
 	maxJobMessages = 4 * core.MaxStands
 )
@@ -44,6 +46,7 @@ type jobSession struct {
 	ttl    time.Duration
 	usedAt time.Time
 	ending time.Time // when it began to close; zero while it takes runs
+	late   bool      // it had a result to report then
 }
 
 // sessionsForRuns lists the sessions under which a run may begin. mu is held.
@@ -160,7 +163,7 @@ func (c *Client) closeIfUnused(s *jobSession) bool {
 		if c.jobs.takes > 0 || !c.closing && time.Since(s.usedAt) < keepJobSession { // a take may begin a run under it
 			return false
 		}
-		s.ending = time.Now()
+		s.ending, s.late = time.Now(), s.member.Reporting("")
 	}
 	if s.member.Session() != 0 && !s.member.Reporting("") { // otherwise the next session must first replace the lost one, or report
 		s.member.Close()
@@ -169,7 +172,7 @@ func (c *Client) closeIfUnused(s *jobSession) bool {
 		c.jobs.unclosed = errUnclosed
 		return true
 	}
-	return s.member.Closed() || time.Since(s.ending) >= s.ttl
+	return s.member.Closed() || time.Since(s.ending) >= s.ttl && (!s.late || time.Since(s.ending) >= outlastStore)
 }
 
 // closeJobSessions is part of Close. All runs must be over.

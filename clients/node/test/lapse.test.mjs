@@ -1,7 +1,7 @@
 // How the audit trail records work that stops because its lease was not renewed.
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { api } from './cluster.mjs'
+import { api, lastRun } from './cluster.mjs'
 import { script, ttl, until } from './support.mjs'
 
 const calls = {
@@ -42,8 +42,8 @@ export default function () {
     })
   }
 
-  it('a lock whose work ended in time is released in order, although the lease lapses first', async () => {
-    const scope = 'lapse/late-release', child = script(`
+  for (const call of ['lead', 'once']) it(`${call} releases work that ended in time in order after a lapse`, async () => {
+    const scope = `lapse/late/${call}`, child = script(`
       const inside = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
       const { Nodes } = await inside('nodes.js'), { Unavailable } = await inside('errors.js'), { command } = Nodes.prototype
       const scope = '${scope}', work = () => {}, real = performance.now.bind(performance)
@@ -54,8 +54,9 @@ export default function () {
         throw new Unavailable('lost')
       }
       process.stdin.resume()
-      await leadership.${calls.lead}`)
+      await leadership.${calls[call]}.catch(() => {})`)
     assert.equal(await recordedEnd(scope, child), 'STEPPED_DOWN resigned')
+    assert.equal((await lastRun(scope))?.result, call === 'once' ? 'succeeded' : undefined)
   })
 
   it('a node that does not know the field gets a plain release', async () => {

@@ -32,7 +32,7 @@ input()
 
 # The first release is lost, and the lease lapses meanwhile.
 LATE_RELEASE = f"""
-import sys, leadership
+import contextlib, sys, leadership
 from leadership import _clock, _link, _nodes
 real, command = _clock.now, _link.Link.command
 
@@ -43,8 +43,13 @@ async def losing(self, path, *rest):
     return await command(self, path, *rest)
 _link.Link.command = losing
 
-with leadership.lead(sys.argv[1], ttl={LONG_TTL}):
-    pass
+call, scope = sys.argv[1:]
+with contextlib.suppress(ZeroDivisionError):
+    if call == "once":
+        leadership.once(scope, "k", lambda lease: 1 / 0, ttl={LONG_TTL})
+    else:
+        with leadership.lead(scope, ttl={LONG_TTL}):
+            pass
 input()
 """
 
@@ -67,8 +72,10 @@ class LapseTest(ClusterCase):
             self.assertEqual(self.end_of(call, "lapsed"), "EXPIRED lease-lapsed", call)
 
     def test_work_that_ended_in_time_is_released_in_order_although_the_lease_lapses_first(self) -> None:
-        self.python(LATE_RELEASE, self.scope)
-        self.assertEqual(self.recorded_end(self.scope), "STEPPED_DOWN resigned")
+        for call, result in ("lead", None), ("once", "failed"):
+            self.python(LATE_RELEASE, call, scope := f"{self.scope}/{call}")
+            self.assertEqual(self.recorded_end(scope), "STEPPED_DOWN resigned", call)
+            self.assertEqual(self.last_run(scope).get("result"), result)
 
     def test_a_node_that_does_not_know_the_field_gets_a_plain_release(self) -> None:
         for call, reason in ("run", "session-closed"), ("once", "resigned"):

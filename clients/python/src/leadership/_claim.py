@@ -106,7 +106,7 @@ class Claim:
         if (slot := self.slot) and slot.has_run and not self._call.has_begun:
             await self.report(slot.fence, UNSTARTED)
         elif slot:
-            slot.shared.begin_release(slot)
+            slot.shared.begin_release(slot, {})
             is_late, soon = self._pool.patience(self._call.record_within), _clock.now() + _RETRY_AFTER
             with contextlib.suppress(Unavailable, Refused):  # the session does it later, or closes
                 await self._vacate(slot, None, lambda: is_late() or (slot.shared.state.session.ended and _clock.now() >= soon))
@@ -117,6 +117,8 @@ class Claim:
             self._pool.patience(self._call.record_within),
             {"scope": self._call.scope, "fenceToken": fence, **result},
         )
+        if self.slot and self.slot.fence == fence:
+            self.slot.shared.begin_release(self.slot, result)
         while not give_up():
             slot = self.slot
             try:

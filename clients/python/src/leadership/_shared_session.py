@@ -25,7 +25,7 @@ UNSTARTED: Json = {"succeeded": False, "unstarted": True, "error": "the work was
 
 _ROOM = 16_000  # bytes; a session may have 256 selectors of 16 KiB in all
 _MAX_SPENT = 1 << 14  # scopes
-_MAX_LEFTOVERS = 100  # in one request, which must hold each scope twice
+_MAX_LEFTOVERS = 40  # in one request, which must hold each scope twice, and its error
 _RELEASE_AGAIN = 1  # seconds after which a view should no longer show a released leadership
 # A node checks the grant for a candidacy before its session. No session has this id, so a request changes nothing.
 _CHECK_GRANT = f"/control/sessions/{2**53 - 1}/stand"
@@ -87,7 +87,7 @@ class SharedSession(Campaign):
         self.granted_ttl = float(opened["ttl"].removesuffix("s"))
         self.offers: dict[str, int] = {}  # by scope, the size of each pending take that may begin a run here
         self._slots: set[Slot] = set()
-        self._leftovers: dict[int, str] = {}  # by fence, the locks whose work ended in time, until their release is answered
+        self._leftovers: dict[int, Json] = {}  # by fence, the unanswered releases of work that ended in time
         self._spent: dict[str, tuple[int, float]] = {}  # by scope, the latest released fence, and when to release it again
         self._used, self._occupied = _clock.now(), 0
         self._is_retired = False
@@ -123,13 +123,14 @@ class SharedSession(Campaign):
         if self.state.stopping:
             self.monitor.notify()
 
-    def begin_release(self, slot: Slot) -> None:
-        """Note that the work of a lock is over. A lapse of the lease from now on has cut nothing short."""
+    def begin_release(self, slot: Slot, result: Json) -> None:
+        """Note that the work is over; a lock's result is empty. A lapse of the lease from now on has cut nothing short."""
         if slot.fence and not self.state.has_ended(_clock.now()):
-            self._leftovers[slot.fence] = slot.scope
+            self._leftovers[slot.fence] = {"scope": slot.scope, "fenceToken": slot.fence, **result}
 
     async def command(self, link: Link, verb: str, body: Json, give_up: Condition, optional: tuple[str, ...] = ()) -> Json:
-        fences = [claim["fenceToken"] for claim in body.get("givenUp", ()) if claim["fenceToken"] in self._leftovers]
+        claims = [*body.get("givenUp", ()), *body.get("finished", ())]
+        fences = [claim["fenceToken"] for claim in claims if claim["fenceToken"] in self._leftovers]
         if verb == "resign" and self.state.has_ended(_clock.now()) and not fences:
             body, optional = body | self.state.session.release_fields(), OF_RELEASE
         try:
@@ -234,12 +235,16 @@ class SharedSession(Campaign):
 
     async def _release_leftovers(self, link: Link) -> None:
         """The close would record them as expired, and they would alert. The rests keep a candidacy from winning them again."""
-        give_up = self._pool.patience(_OUTLAST_STORE)
-        claims = [{"scope": scope, "fenceToken": fence} for fence, scope in self._leftovers.items()]
+        give_up, claims = self._pool.patience(_OUTLAST_STORE), list(self._leftovers.values())
         for first in range(0, len(claims), _MAX_LEFTOVERS):
             part = claims[first : first + _MAX_LEFTOVERS]
+            request = {
+                "givenUp": [claim for claim in part if "succeeded" not in claim],
+                "finished": [claim for claim in part if "succeeded" in claim],
+                "rests": [claim["scope"] for claim in part],
+            }
             with contextlib.suppress(Refused):
-                await self.command(link, "resign", {"givenUp": part, "rests": [claim["scope"] for claim in part]}, give_up)
+                await self.command(link, "resign", request, give_up)
 
     async def _release(self, link: Link, scope: str) -> None:
         session = self.state.session
