@@ -54,7 +54,7 @@ func leftoverName(r *logpb.Resign) string { return fmt.Sprintf("leftover-%d", r.
 
 func (m *Member) sendLeftovers() {
 	for _, r := range m.leftovers {
-		m.command(m.requestID(leftoverName(r)), &logpb.Command{Kind: &logpb.Command_Resign{Resign: r}})
+		m.command(m.requestID(leftoverName(r)), &logpb.Command{Base: m.openBase, Kind: &logpb.Command_Resign{Resign: r}})
 	}
 }
 
@@ -63,6 +63,10 @@ func (m *Member) sendLeftovers() {
 func (m *Member) handleLeftoverReply(name string, result *core.Result) {
 	i, code := slices.IndexFunc(m.leftovers, func(r *logpb.Resign) bool { return leftoverName(r) == name }), core.Code(result.Code)
 	if i < 0 || code == core.CodeOverloaded || code == core.CodeHalted || code == core.CodeUnavailable && result.Field != "session" {
+		return
+	}
+	if code == core.CodeTooOld {
+		m.open() // again, with the revision from the refusal as base
 		return
 	}
 	if m.leftovers = slices.Delete(m.leftovers, i, i+1); len(m.leftovers) == 0 {

@@ -29,8 +29,8 @@ func holdingAll(tokens ...core.Token) *Member {
 
 // afterLapse lets the lease lapse, and returns the next requests.
 func afterLapse(m *Member) (sent []*logpb.Command) {
-	m.TakeOutput()
 	m.Tick(max(m.now, m.leaseUntil))
+	m.TakeOutput()
 	m.Tick(m.Deadline())
 	for _, msg := range m.TakeOutput().Messages {
 		sent = append(sent, msg.Command)
@@ -54,9 +54,9 @@ func TestOrderlyReleasesAreRepeatedUntilTheyAreAnswered(t *testing.T) {
 		for i, scope := range []string{"lock", "job", "lapsed", "failed", "shard"} {
 			m.GiveUp(scope, uint64(i+1))
 		}
-		for _, answer := range []*core.Result{{Code: string(core.CodeOverloaded)}, last} {
+		for _, answer := range []*core.Result{{Code: string(core.CodeOverloaded)}, {Code: string(core.CodeTooOld), Revision: 9}, last} {
 			sent := afterLapse(m)
-			if len(sent) != 1 || !proto.Equal(sent[0].GetResign(), want) {
+			if len(sent) != 1 || !proto.Equal(sent[0].GetResign(), want) || sent[0].Base != m.cursor {
 				t.Fatalf("sent %v, want %v", sent, want)
 			}
 			m.Step(m.now, core.ReplicaMessage{Reply: &core.Reply{RequestID: sent[0].RequestId, Result: answer}})

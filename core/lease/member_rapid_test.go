@@ -215,7 +215,10 @@ func (m *memberMachine) answerResignation(t *rapid.T) {
 	code := rapid.SampledFrom([]core.Code{core.CodeOK, core.CodeOK, core.CodeNotLeader, core.CodeOverloaded, core.CodeTooOld}).Draw(t, "code")
 	m.cursor++
 	m.m.Step(m.now, core.ReplicaMessage{Reply: &core.Reply{RequestID: id, Result: &core.Result{Code: string(code), Revision: m.cursor}}})
-	if isLeftover := m.session == 0; code == core.CodeOK || code == core.CodeNotLeader || isLeftover && code == core.CodeTooOld {
+	if m.session == 0 && code == core.CodeTooOld { // the leftovers get new request ids
+		clear(m.resigning)
+	}
+	if code == core.CodeOK || code == core.CodeNotLeader {
 		for _, l := range m.resigning[id].GivenUp {
 			if m.view[l.Scope].Fence <= l.Fence {
 				delete(m.view, l.Scope)
