@@ -62,7 +62,7 @@ func (m *Member) sendLeftovers() {
 // know the session: after a restore, no node ever will.
 func (m *Member) handleLeftoverReply(name string, result *core.Result) {
 	i, code := slices.IndexFunc(m.leftovers, func(r *logpb.Resign) bool { return leftoverName(r) == name }), core.Code(result.Code)
-	if i < 0 || code == core.CodeOverloaded || code == core.CodeHalted || code == core.CodeUnavailable && result.Field != "session" {
+	if i < 0 || m.state != sessionOpening || code == core.CodeOverloaded || code == core.CodeHalted || code == core.CodeUnavailable && result.Field != "session" {
 		return
 	}
 	if code == core.CodeTooOld {

@@ -81,3 +81,14 @@ func TestTheLargestLeftoversFitIntoAStream(t *testing.T) {
 		t.Errorf("sent %d requests, the first with %d bytes", len(sent), proto.Size(sent[0]))
 	}
 }
+
+func TestALateRefusalOfALeftoverDoesNotReopenAClosedMember(t *testing.T) {
+	m := holdingAll(core.Token{Scope: "lock"})
+	m.GiveUp("lock", 1)
+	sent := afterLapse(m)
+	m.Close()
+	m.Step(m.now, core.ReplicaMessage{Reply: &core.Reply{RequestID: sent[0].RequestId, Result: &core.Result{Code: string(core.CodeTooOld)}}})
+	if !m.Closed() {
+		t.Error("the member opens a session again")
+	}
+}
