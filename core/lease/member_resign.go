@@ -34,7 +34,9 @@ type resignation struct {
 // even if no view has shown the grant yet.
 func (m *Member) GiveUp(scope string, fence uint64) {
 	g, seen := m.grants.get(scope)
-	if seen && g.Fence <= fence {
+	if seen && g.Fence < fence { // the registry needs the exact fence, and the caller may have passed a wrong one
+		m.GiveUp(scope, g.Fence)
+	} else if seen && g.Fence == fence {
 		m.grants.remove(scope)
 		m.reportLoss(g.Token, core.ReasonResigned)
 	}

@@ -80,3 +80,13 @@ func TestAWithdrawalAnnouncesTheResignationBehindIt(t *testing.T) {
 		t.Errorf("want a keepalive, a withdrawal that announces more, and a resignation; have %+v", said)
 	}
 }
+
+func TestAGrantThatEndsUnderAWrongFenceIsResigned(t *testing.T) {
+	m := holdingAll(core.Token{Scope: "s"})
+	m.TakeOutput()
+	m.GiveUp("s", 7)
+	m.Tick(0)
+	if sent := m.TakeOutput().Messages[0].Command.GetResign(); sent.GivenUp[0].Fence != 1 {
+		t.Errorf("the member stops leading under fence 1, but sends %v", sent)
+	}
+}
