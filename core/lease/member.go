@@ -312,6 +312,7 @@ func (m *Member) Close() {
 // unanswered requests, and sends a keepalive that asks for a full view.
 func (m *Member) Attached(now core.Time) {
 	m.now = now
+	m.noticeLapse()
 	m.viewPosition = 0
 	switch m.state {
 	case sessionOpening, sessionClosing:

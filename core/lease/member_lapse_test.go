@@ -45,3 +45,12 @@ func TestLapsesAreSentApartAndOneRequestAtATime(t *testing.T) {
 		t.Error("an orderly close reports lapses that are over")
 	}
 }
+
+func TestAnAttachmentAfterALapseRenewsNothing(t *testing.T) {
+	m := holdingAll(core.Token{Scope: "s"})
+	m.TakeOutput()
+	m.Attached(m.leaseUntil)
+	if sent := m.TakeOutput().Messages; len(sent) > 0 {
+		t.Errorf("sent %v", sent)
+	}
+}

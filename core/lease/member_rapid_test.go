@@ -75,7 +75,7 @@ func TestMemberFollowsTheLeaseRules(t *testing.T) {
 			"acknowledge":        m.acknowledge, "acknowledge more": m.acknowledge,
 			"show": m.show, "show more": m.show, "show most": m.show,
 			"give up": m.giveUp,
-			"attach":  func(t *rapid.T) { m.m.Attached(m.now); m.position = 0; m.take(t) },
+			"attach":  func(t *rapid.T) { m.lapse(); m.m.Attached(m.now); m.position = 0; m.take(t) },
 			"stand":   func(t *rapid.T) { _ = m.m.Stand(coretest.SomeSelector(t), 1); m.take(t) },
 			"close":   m.close,
 		})
