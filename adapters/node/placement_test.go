@@ -379,6 +379,7 @@ func TestProcessesThatShareACertificateAreSeenAndDrainedSingly(t *testing.T) {
 		s.refused("a drain without a process", err, core.CodeInvalid, "process")
 		_, err = s.registry.Transfer(ctx, &controlpb.TransferRequest{Scope: "billing", ToProcess: "nobody"})
 		s.refused("a transfer to an unknown process", err, core.CodeNotFound, "toProcess")
+		<-time.After(time.Millisecond) // in virtual time both elections could share an instant, and the first is looked up by its time
 		must(s.placement.CordonProcess(ctx, drain))
 		s.leads(two, "billing")
 		listed := must(s.placement.ListProcesses(ctx, &controlpb.ListProcessesRequest{MemberId: "orders", PageSize: 1}))
