@@ -44,10 +44,8 @@ app.add_route("/", lambda request: Response("ok"))
 
 CELERY = """
 import celery, leadership
-queue = f"queue-{os.getpgrp()}"
-os.makedirs(queue, exist_ok=True)
-app = celery.Celery("app", broker="filesystem://")
-app.conf.broker_transport_options = {"data_folder_in": queue, "data_folder_out": queue, "control_folder": queue + "-control"}
+app = celery.Celery("app", broker=f"redis+socket://{os.getcwd()}/redis.sock")
+app.conf.task_default_queue = f"queue-{os.getpgrp()}"
 app.conf.beat_schedule = {"report": {"task": "app.report", "schedule": 1, "options": {"expires": 5}}}
 app.conf.beat_scheduler = "celery.beat:Scheduler"
 @app.task
@@ -99,7 +97,8 @@ class FrameworkTest(Case):
         until(lambda: any(act.copy != killed.copy and act.fence > killed.fence for act in self.acts()), "a successor")
         acts = set(self.acts())
         self.assertEqual(len({act.fence for act in acts}), len(acts), "two copies have acted under one fencing token")
-        self.assertEqual([c.process.poll() for c in copies if c.process.pid != killed.copy], [None, None])
+        others = [c for c in copies if c.process.pid != killed.copy]
+        self.assertEqual([c.process.poll() for c in others], [None, None], "\n".join(c.output for c in others))
 
     def test_django_with_gunicorn(self) -> None:
         self.write(DJANGO)
@@ -112,5 +111,8 @@ class FrameworkTest(Case):
 
     def test_celery_beat(self) -> None:
         self.write(CELERY)
+        # Celery's file broker can read a message before it is written, which ends the worker.
+        self.start("redis-server", "--port", "0", "--unixsocket", str(path := self.dir / "redis.sock"), "--save", "")
+        until(path.exists, "Redis")
         command = "celery -A app worker --beat --concurrency 1 --without-gossip --without-mingle --without-heartbeat"
         self.check([self.copy(command) for _ in range(3)])
