@@ -6,6 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/internal/summary"
 )
 
@@ -13,11 +14,11 @@ import (
 const maxUnopenedSeries = 20
 
 // census adds the series of sets, and of at most limit leaders, vacancies, processes and shares.
-func (r *reading) census(census *registry.Census, limit int) {
+func (r *reading) census(census *registry.Census, look *health.Look, limit int) {
 	byID := summary.First{N: limit, Order: strings.Compare}
 	led, vacant := summary.First{N: limit, Order: summary.ByImportance}, summary.First{N: limit, Order: summary.ByImportance}
 	sum := summary.Of(census, func(e *registry.CensusEntry) {
-		if e.Leader != nil {
+		if look.TimeCrashLoop(e); e.Leader != nil {
 			byID.Add(e)
 			led.Add(e)
 		} else if !e.Idle {

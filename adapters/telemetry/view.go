@@ -7,14 +7,16 @@ import (
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/health"
 )
 
 // readView reports the node's state and its copy of the registry. It examines the scopes after it has released the lock.
 func (m *Metrics) readView(r *reading) {
 	var census *registry.Census
 	var jobs *registry.JobListing
+	var look *health.Look
 	m.o.View(func(g *registry.Registry, s replica.Status) {
-		census, jobs = g.Census(time.Now().UnixNano()), g.ListJobs()
+		look, census, jobs = m.health.Look(g, s), g.Census(time.Now().UnixNano()), g.ListJobs()
 		r.one("revision", "Revision of the registry that these metrics describe.", g.Revision())
 		r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
 		r.one("protocol_version", "Active protocol version of the cluster. It rises once all nodes support a newer one.", uint64(s.Version))
@@ -26,7 +28,7 @@ func (m *Metrics) readView(r *reading) {
 			r.reachability(g, s)
 		}
 	})
-	r.census(census, m.o.LeaderSeries)
+	r.census(census, look, m.o.LeaderSeries)
 	r.jobs(jobs, m.o.LeaderSeries)
 	if m.o.CertificateEnds != nil {
 		r.one("certificate_expiry_timestamp_seconds", "When this node's certificate expires, in Unix time.", uint64(m.o.CertificateEnds().Unix()))

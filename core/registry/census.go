@@ -47,6 +47,7 @@ type CensusEntry struct {
 	OpeningFor time.Duration  // how long the leader has been opening the shard
 	Vacancy    Vacancy
 	Idle       bool   // see [Registry.IdleAt]
+	Cordoned   bool   // an operator has taken it out of service
 	Unserved   bool   // it is neither idle nor cordoned, and is vacant, not yet open or in a crash loop
 	Outage     Outage // set if it is unserved
 }
@@ -80,7 +81,7 @@ func (c *Census) Each(visit func(*CensusEntry)) {
 			e.Idle = e.Idle || !index.named[p.Spec.Id] &&
 				(longDeadLock(p, c.diagnosis.wallNs) || endedWell(p, c.lastRun(p, index), c.diagnosis.wallNs))
 		}
-		if !e.Idle && c.cordons[p.Spec.Id] == nil {
+		if e.Cordoned = c.cordons[p.Spec.Id] != nil; !e.Idle && !e.Cordoned {
 			e.Outage, e.Unserved = outageOf(e.Scope, c.diagnosis.wallNs)
 		}
 		visit(&e)
@@ -169,12 +170,21 @@ type Outage struct {
 	Attempts uint32 // failed attempts; 0 before protocol 10
 }
 
+// SteadyAfter is how long a leadership must last to end a crash loop.
+const SteadyAfter = tables.SteadyAfter
+
+// InCrashLoop reports whether a scope counts as unserved although it has a leader. That leader has led for led, and was elected
+// after failed attempts that took length in all.
+func InCrashLoop(attempts uint32, length, led time.Duration) bool {
+	return attempts > 1 && length >= SteadyAfter && led < SteadyAfter
+}
+
 // outageOf returns the outage of a scope that needs service, if it has one at wallNs.
 func outageOf(p *logpb.Scope, wallNs int64) (o Outage, unserved bool) {
 	since, until := tables.UnservedSince(p), wallNs
 	if p.Leader != 0 && !p.Opening {
 		until = p.IssuedWallNs
-		if looping := p.FailedAttempts > 1 && time.Duration(until-since) >= tables.SteadyAfter; !looping || tables.TimeBetween(wallNs, until) >= tables.SteadyAfter {
+		if !InCrashLoop(p.FailedAttempts, time.Duration(until-since), tables.TimeBetween(wallNs, until)) {
 			return Outage{}, false
 		}
 	}

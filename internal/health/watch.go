@@ -22,13 +22,14 @@ const lookEvery = 5 * time.Second
 type Watch struct {
 	mu       sync.Mutex
 	last     memory
+	ready    bool // at the latest look
 	failures failures
 	events   events
 	machine  machine
 }
 
 // Run looks at the registry regularly until ctx ends, so that the watch has a past even if nobody asks. It examines the scopes
-// only after a change or during an outage.
+// only after a change, during an outage, or in the minute after one.
 func (w *Watch) Run(ctx context.Context, view func(func(*registry.Registry, replica.Status))) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -78,6 +79,7 @@ type Look struct {
 	watch        *Watch
 	ready        bool
 	before, next memory
+	crashes      map[string]crashes // see [Look.crashesOf]
 
 	outages map[topic]*outageTally
 	failing map[string]*controlpb.Finding // by subject
@@ -89,14 +91,22 @@ func (w *Watch) Look(g *registry.Registry, s replica.Status) *Look {
 	defer w.mu.Unlock()
 	w.events.recall(g.History())
 	w.events.follow(s, g.ClusterID() == core.DirectCluster)
-	return &Look{watch: w, ready: s.Ready, before: w.last, next: memory{at: time.Now(), revision: g.Revision()}}
+	if s.Ready && !w.ready {
+		w.failures.forgetCrashes()
+	}
+	w.ready = s.Ready
+	return &Look{watch: w, ready: s.Ready, before: w.last, next: memory{
+		at: time.Now(), revision: g.Revision(),
+		stamps: map[int64]time.Time{}, down: map[string]time.Time{}, loops: map[string]crashLoop{},
+	}}
 }
 
 func (l *Look) unchanged() bool {
-	return !l.before.at.IsZero() && l.before.revision == l.next.revision && len(l.before.severities) == 0
+	return !l.before.at.IsZero() && l.before.revision == l.next.revision && len(l.before.severities) == 0 && !l.before.waits
 }
 
-// Visitor returns the function that must see every scope of the census. Do not call it while you hold the registry.
+// Visitor returns the function that must see every scope of the census. It corrects the entries of crash loops, so other readers
+// should see them after it. Do not call it while you hold the registry.
 func (l *Look) Visitor() func(*registry.CensusEntry) {
 	if !l.ready {
 		return func(*registry.CensusEntry) {}
@@ -105,8 +115,8 @@ func (l *Look) Visitor() func(*registry.CensusEntry) {
 	repeated := l.watch.failures.repeated()
 	l.watch.mu.Unlock()
 	l.outages, l.failing = map[topic]*outageTally{}, map[string]*controlpb.Finding{}
-	l.next.stamps, l.next.down = map[int64]time.Time{}, map[string]time.Time{}
 	return func(e *registry.CensusEntry) {
+		l.TimeCrashLoop(e)
 		l.countOutage(e)
 		if repeated[e.Scope.Spec.Id] {
 			l.countFailing(e)

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/summary"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -36,6 +37,8 @@ type memory struct {
 	down       map[string]time.Time
 	failing    map[topic]time.Time // since when every look has seen a failing shard in a set
 	severities map[topic]Severity  // of all outages
+	loops      map[string]crashLoop
+	waits      bool // for a leader to become steady
 }
 
 // recall returns what the watch knows about a stored wall time, and keeps that for the next look.
@@ -46,18 +49,26 @@ func (l *Look) recall(wallNs int64) (t time.Time, known bool) {
 	return t, known
 }
 
+// sinceLastLook returns the time of an event that the previous look did not see, and that has an age by the wall clocks.
+func (l *Look) sinceLastLook(age time.Duration) time.Time {
+	return l.next.at.Add(-min(age, l.next.at.Sub(l.before.at)))
+}
+
+// sinceWall returns the stored beginning of a scope's latest outage.
+func sinceWall(p *logpb.Scope) int64 { return cmp.Or(p.UnservedSinceNs, p.VacantSinceNs) }
+
 // beginningOf returns when an outage began, on this process's clock. If the previous look did not see the outage, the scope's
 // latest vacancy began between that look and this one, whatever the wall clocks say. A crash can continue an earlier outage.
-func (l *Look) beginningOf(e *registry.CensusEntry) time.Time {
-	since := e.Outage.SinceWall
+func (l *Look) beginningOf(p *logpb.Scope) time.Time {
+	since := sinceWall(p)
 	t, known := l.recall(since)
 	if !known {
-		vacant := max(since, e.Scope.VacantSinceNs)
+		vacant := max(since, p.VacantSinceNs)
 		age := time.Duration(l.next.at.UnixNano() - vacant)
 		if age < 0 { // the writer's clock is ahead, which must not delay a page
 			age = lookEvery
 		}
-		t = l.next.at.Add(-min(age, l.next.at.Sub(l.before.at)) - time.Duration(vacant-since))
+		t = l.sinceLastLook(age).Add(-time.Duration(vacant - since))
 		l.next.stamps[since] = t
 	}
 	return t
@@ -74,8 +85,8 @@ type outageTally struct {
 }
 
 func (l *Look) countOutage(e *registry.CensusEntry) {
-	if !e.Unserved { // a crash can still continue its last outage
-		l.recall(cmp.Or(e.Scope.UnservedSinceNs, e.Scope.VacantSinceNs))
+	if !e.Unserved && !l.next.loops[e.Scope.Spec.Id].steady { // a crash can still continue its last outage
+		l.recall(sinceWall(e.Scope))
 	}
 	key := topic{ShardsNotServed, summary.SetOf(e.Scope.Spec.Id)}
 	if key.subject == "" {
@@ -96,7 +107,10 @@ func (l *Look) countOutage(e *registry.CensusEntry) {
 }
 
 func (l *Look) ageOf(e *registry.CensusEntry, code Code) time.Duration {
-	id, began, state := e.Scope.Spec.Id, l.beginningOf(e), summary.StateOf(e)
+	id, began, state := e.Scope.Spec.Id, l.beginningOf(e.Scope), summary.StateOf(e)
+	if loop := l.next.loops[id]; !loop.began.IsZero() {
+		began = loop.began
+	}
 	if state == summary.Failing || state == summary.Vacant && code == ScopeNotServed {
 		if was, down := l.before.down[id]; down && was.Before(began) {
 			began = was

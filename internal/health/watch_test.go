@@ -115,6 +115,8 @@ func (w *watched) found(watch *Watch, limit int) string {
 
 func TestSeverityFollowsHarm(t *testing.T) {
 	const worker, once = "open w stands=shard reports=1", "declare shard/s/0; open w stands=shard reports=1; opened 1 shard/s/0 1; 20s; close 1; "
+	const twice = ", warning leaders-failing a"
+	const died = "declare a; open m; stand 1; 2m; expire 1 term=1 number=1; 50s; open m; stand 2; "
 	for name, script := range map[string]string{
 		"a vacancy":                   "declare a; 60s; ? info scope-not-served a; 1s; ? critical scope-not-served a; open m; stand 1; ?",
 		"a cordon":                    "declare a; 2m; cordon-scopes a; ?",
@@ -125,6 +127,10 @@ func TestSeverityFollowsHarm(t *testing.T) {
 		"the load after a deployment": once + "50s; " + worker + "; 30s; ? warning shards-not-served s",
 		"more scopes than the limit": "declare z; 1s; declare a b c global-control; 2m; " +
 			"? critical scope-not-served global-control, critical scope-not-served z, critical scope-not-served +3",
+		"a successor that dies soon":     died + "6s; ?; expire 2 term=1 number=2; 4s; ? info scope-not-served a" + twice + "; 1s; ? critical scope-not-served a" + twice,
+		"a successor that dies later":    died + "61s; expire 2 term=1 number=2; 59s; ? info scope-not-served a" + twice,
+		"a successor that stops":         died + "6s; close 2; 59s; ? info scope-not-served a",
+		"a death after a deployment":     "declare a; 10s; open m; stand 1; 50s; expire 1 term=1 number=1; 59s; ? info scope-not-served a",
 		"leaders that report no failure": "declare a; 31s; open m; stand 1; close 1; 31s; ? critical scope-not-served a",
 	} {
 		t.Run(name, func(t *testing.T) { watching(t, func(w *watched) { w.play(script) }) })

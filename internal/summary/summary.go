@@ -49,11 +49,11 @@ type Process struct {
 	Scopes       int
 }
 
-// Of summarizes a census. It also shows every scope to visit, so that the caller needs no pass of its own.
+// Of summarizes a census. It first shows every scope to visit, so that the caller needs no pass of its own.
 func Of(census *registry.Census, visit func(*registry.CensusEntry)) *Summary {
 	t := tally{sets: map[string]*setTally{}, bySession: map[uint64]*Process{}, byName: map[Process]*Process{}}
 	t.Others = map[string]int{}
-	census.Each(func(e *registry.CensusEntry) { t.add(e); visit(e) })
+	census.Each(func(e *registry.CensusEntry) { visit(e); t.add(e) })
 
 	t.finishSets()
 	t.Processes = slices.SortedFunc(maps.Values(t.byName), func(a, b *Process) int {
