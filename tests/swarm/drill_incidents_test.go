@@ -218,6 +218,7 @@ func (b blow) flap() {
 
 func (b blow) crashLoop() {
 	lives, rests := within(b.r, 2*time.Second, 30*time.Second), upTo(b.r, 30*time.Second)
+	b.d.with(func() { b.cause.keepsDying = b.member })
 	for end := b.d.now() + b.lasts; b.d.now() < end; time.Sleep(lives) {
 		b.killAll()
 		time.Sleep(rests)

@@ -71,6 +71,7 @@ type cause struct {
 	orderly, sudden bool
 	expected        string // an alert that must fire from expectedFrom until the repair, if any
 	expectedFrom    time.Duration
+	keepsDying      string // a member, which every scrape may find unresponsive
 }
 
 // An outage is a time in which a scope was wanted and not served.
@@ -305,8 +306,10 @@ func (s *sight) pagesFor(old alert) bool {
 // judgeAlert looks for the latest cause of an alert.
 func (d *drill) judgeAlert(s *sight, a alert) {
 	var until time.Duration
+	member, _, _ := strings.Cut(a.about, "/")
 	for _, c := range d.causes {
-		if c.from <= s.at+monitorTimeout && c.subject.covers(a) && slices.Contains(c.raises, a.name) {
+		dying := a.code == health.MembersUnresponsive && member != "" && member == c.keepsDying
+		if c.from <= s.at+monitorTimeout && (c.subject.covers(a) && slices.Contains(c.raises, a.name) || dying) {
 			until = max(until, c.to)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -36,6 +37,38 @@ func TestDrills(t *testing.T) {
 			d.play(r, func() { d.playRoutine(r); d.playIncidents(r, first) })
 			d.with(d.judge)
 		})
+	})
+}
+
+// TestDrillsOfCrashLoopsUnderWrongClocks pairs incidents that the seeds of TestDrills rarely draw together.
+func TestDrillsOfCrashLoopsUnderWrongClocks(t *testing.T) {
+	named := func(name string) incident {
+		return incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == name })]
+	}
+	loops := []incident{named("the leader keeps dying at its start"), named("the work keeps failing at its start")}
+	clocks := []incident{named("a leader restarts while clocks are behind"), named("the leader dies while clocks are ahead")}
+	forSeeds(t, 2, func(t *testing.T, seed uint64) {
+		r, pair := rand.New(rand.NewPCG(seed, 0)), []incident{loops[seed/2%2], clocks[seed%2]}
+		if seed/4%2 == 1 {
+			slices.Reverse(pair)
+		}
+		p := drawDrill(r, pair[0])
+		p.mix = p.drop(withLongTail)
+		d := newDrill(t, p, r)
+		defer d.with(d.report)
+		d.play(r, func() {
+			d.playRoutine(r)
+			var both sync.WaitGroup
+			first, second := d.drawBlow(r, pair[0]), d.drawBlow(r, pair[1])
+			for !second.fitsInto(first) {
+				second = d.drawBlow(r, pair[1])
+			}
+			both.Go(first.strike)
+			time.Sleep(within(r, 30*time.Second, first.lasts))
+			second.strike()
+			both.Wait()
+		})
+		d.with(d.judge)
 	})
 }
 

@@ -54,6 +54,8 @@ func sayHowToRepeat(t *testing.T, name string, seed uint64) {
 		if runtime.ReadMemStats(&memory); memory.NumGC > 0 {
 			t.Log("this seed may not repeat, because it reached the memory limit and the garbage collector ran")
 		}
+	} else if t.Failed() && !strings.Contains(name, "/") { // it is no world
+		t.Logf("to repeat: %s=%d go test -tags setup -count=10 -failfast -run '^%s$' ./tests/swarm", seedVariable, seed, name)
 	} else if t.Failed() {
 		t.Logf("to replay: go run ./tests/swarm/replay -seeds %d %s\n"+
 			"Go chose the order of goroutines in this run, so if the replay passes: %s=%[1]d go test -tags setup -count=10 -failfast -run '^%[4]s$/^%[2]s$' ./tests/swarm",
