@@ -196,7 +196,7 @@ func TestASplitBrainOutlastsTheRestartOfItsOnlyWitness(t *testing.T) {
 
 func TestALostRegistrarPagesAfter15SecondsUnlessANodeIsReady(t *testing.T) {
 	var cases []writtenCase
-	for ready, firing := range map[string]int{"1x2 0x9": 1, "1x12": 0} {
+	for ready, firing := range map[string]int{"1x2 0x9": 1, "1x12": 0, "1x1 0 1 0x8": 1} {
 		c := writtenCase{Name: ready, Interval: "15s"}
 		c.healthy(map[string]string{"_ready": ready, "_registrar": "1x1 0x9"})
 		c.expect("LeadershipNoRegistrar", 30*time.Second, 0)

@@ -35,13 +35,17 @@ groups:
           description: "All nodes are down, or Prometheus's certificate or network is broken."
           runbook: docs/runbooks/troubles.md#cluster-down
       # A ready node proves that there is a registrar, even one that is not scraped. Followers notice its loss a moment late, so
-      # the 15 s begin when it disappears. Direct mode has no registrar, and does not export that metric.
+      # the 15 s begin when it disappears, and one look at a ready node does not restart them. Direct mode has no registrar, and
+      # does not export that metric.
       - record: leadership:registrars:sum
         expr: sum by (job) (mesh_leadership_registrar)
+      - record: leadership:ready:max
+        expr: max by (job) (mesh_leadership_ready)
       - alert: LeadershipNoRegistrar
         expr: >-
-          max by (job) (mesh_leadership_ready) < 1 and leadership:registrars:sum
-          or leadership:registrars:sum < 1 and leadership:registrars:sum offset 5s > 0
+          leadership:ready:max < 1 and leadership:registrars:sum
+          or leadership:registrars:sum < 1 and (leadership:registrars:sum offset 5s > 0
+          or leadership:ready:max offset 5s < 1 unless on (job) ALERTS{code="no-registrar", alertstate="firing"})
         for: 15s
         labels: {severity: critical, code: no-registrar}
         annotations:
