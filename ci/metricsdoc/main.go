@@ -50,6 +50,7 @@ See [observability](../operate/monitoring.md) for scrape settings, alerts and a 
 
 A scope is unserved if it needs a leader and has none, if its leader has not opened it yet, or if it is in a crash loop. The
 time runs on across retries, changes of state and restarts of nodes. For a shard, only a successful open resets it.
+While a scope in a crash loop has a leader, the time stands at that leader's election, because it may turn out to last.
 
 | State | Meaning |
 |---|---|
@@ -61,7 +62,7 @@ Leaders that report no opens are in a crash loop once they have failed for a min
 The loop ends when a leader lasts a minute, or stops in order. Idle and cordoned scopes need no leader. An undeclared lock
 counts as idle an hour after its holder died, unless somebody waits for it.
 
-Before protocol 10, each retry restarts the time, and crash loops and locks are not recognised. In direct mode,
+Before protocol 10, each retry restarts the time, locks are not recognised, and a node knows only the crash loops that it has seen. In direct mode,
 the outage after a leader's death begins when another process, such as a status check, notices it.
 `
 
