@@ -51,7 +51,7 @@ func (d *drill) relays(a alert, code health.Code, subject string) bool {
 func (a alert) isRelayed() bool { return a.code != "" && !a.among("ClusterDown NoRegistrar") }
 
 // hasTrouble reports whether status has shown the trouble of an alert in the last of some sights. It also accepts the sight
-// before, because the scrape and the status are two calls. An outage counts until a node is ready again, and a caller's
+// before, because the scrape and the status are two calls. An outage or a split brain counts until a node is ready again, and a caller's
 // certificate for the alert's window.
 func (d *drill) hasTrouble(a alert, sights []*sight) bool {
 	now, grace := sights[len(sights)-1], 1
@@ -59,7 +59,7 @@ func (d *drill) hasTrouble(a alert, sights []*sight) bool {
 		if slices.ContainsFunc(s.verdict.Series(), func(t health.Series) bool { return d.relays(a, t.Code, t.Subject) }) {
 			return true
 		}
-		held := !s.ready && (a.code == health.ShardsNotServed || a.code == health.ScopeNotServed) ||
+		held := !s.ready && (a.code == health.ShardsNotServed || a.code == health.ScopeNotServed || a.code == health.SplitBrain) ||
 			a.code == health.CallerCertificateExpires && now.at-s.at <= d.monitoring.endsAfter[a.name]
 		if !held {
 			if grace--; grace < 0 {

@@ -129,7 +129,10 @@ func (d *drill) ask(r *rand.Rand, text string, call func(ctx context.Context, c 
 func (d *drill) restartNodes(r *rand.Rand) {
 	away := oneOf(r, upTo(r, 28*time.Second), 28*time.Second)
 	for _, i := range r.Perm(len(d.targets)) {
-		n := d.cluster.Nodes[i]
+		n, t, end := d.cluster.Nodes[i], d.targets[i], func() {}
+		if every := d.plan.scrapeEvery; !d.has(withDiscovery) && t.returned > 0 && t.returned/every == d.now()/every {
+			end = d.beginCause(&cause{what: n.Name + " stops again before its next scrape", raises: []string{"NodeDown"}})
+		}
 		if err := n.Node.Close(); err != nil {
 			d.t.Errorf("stopping %s: %v", n.Name, err)
 		}
@@ -137,6 +140,8 @@ func (d *drill) restartNodes(r *rand.Rand) {
 		time.Sleep(away)
 		n.Start()
 		restore()
+		t.returned = d.now()
+		end()
 		if err := n.Node.WaitReady(d.ctx); err != nil {
 			d.t.Errorf("starting %s: %v", n.Name, err)
 		}

@@ -259,7 +259,8 @@ func (d *drill) judgeDelay(c *cause) {
 			for _, a := range s.released {
 				due := a.raisedBy(c) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
 				// ScopesUnled waits for a minute, so an earlier one began with the vacancies of another incident.
-				due = due && (a.name != "ScopesUnled" || s.at >= c.from+time.Minute)
+				due = due && (a.name != "ScopesUnled" || s.at >= c.from+time.Minute && !d.onlyOthersVacant(c, s.at-time.Minute))
+				due = due && (a.name != "ElectionWindowMissed" || !d.onlyOthersUnled(c, s))
 				if due && (!warned || a.critical && !paged) {
 					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
 				}
@@ -280,6 +281,33 @@ func (d *drill) judgeDelay(c *cause) {
 		}
 		before = s.released
 	}
+}
+
+// onlyOthersVacant reports whether the scrape at some time shows vacancies, and none of them belongs to the incident's subject.
+func (d *drill) onlyOthersVacant(c *cause, at time.Duration) (others bool) {
+	if d.has(withFewSeries) { // the subject's vacancy may have no series
+		return false
+	}
+	for series := range d.sights[slices.IndexFunc(d.sights, func(s *sight) bool { return s.at >= at })].samples {
+		if strings.HasPrefix(series, "mesh_leadership_vacancy_timestamp_seconds") {
+			if strings.Contains(series, strings.TrimSuffix(c.subject.name, "*")) {
+				return false
+			}
+			others = true
+		}
+	}
+	return others
+}
+
+// onlyOthersUnled reports whether only another incident's orderly stop explains 0.8's ElectionWindowMissed, which names no scope.
+func (d *drill) onlyOthersUnled(c *cause, s *sight) bool {
+	sinceStart := span{c.from, s.at}
+	missesWindow := func(of *cause) bool {
+		return slices.ContainsFunc(d.outages, func(o *outage) bool { // a drill may notice an outage a second late
+			return of.subject.covers(alert{subject: o.subject}) && o.meets(sinceStart) && min(o.to, s.at)-o.from > core.DefaultMaxElectionWindow-time.Second
+		})
+	}
+	return !missesWindow(c) && slices.ContainsFunc(d.causes, func(other *cause) bool { return other.orderly && other.meets(sinceStart) && missesWindow(other) })
 }
 
 // restsOnOldSamples reports whether 0.9 pages for an outage that no node reports. It goes on aging its last samples while no node

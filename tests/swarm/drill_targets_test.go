@@ -37,6 +37,8 @@ type target struct {
 	metrics func(context.Context) string // empty if the scrape fails
 	status  func(context.Context) (*controlpb.ReadStatusResponse, error)
 
+	returned time.Duration // from its last routine restart
+
 	// The history's mu guards these.
 	dropped bool // by service discovery
 	hidden  bool // its scrapes fail
