@@ -131,7 +131,7 @@ func (h History) keptOut(c Call) string {
 
 func (h History) gaveUpTrying(c Call) string {
 	first := !slices.ContainsFunc(h.rivals(c), func(o Call) bool { return o.Called < c.Returned })
-	return problemIf(c.Began == Never && first && h.hadAnswers(c), "gave up its first try for a free scope")
+	return problemIf(c.Began == Never && first && h.hadAnswers(c) && !c.usedUpOvertime(), "gave up its first try for a free scope")
 }
 
 func (h History) blamedRegistry(c Call) string {

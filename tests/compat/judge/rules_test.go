@@ -83,6 +83,11 @@ var cases = []struct {
 	breach: both(timesOutFarAway, func(_ *History, _, c *Call) { c.Scope = "y"; c.givesUp(21*s, 21*s) }),
 	excuses: []edit{
 		fault(Silent, 20*s, 30*s), func(_ *History, _, c *Call) { c.TimedOut = false }, func(_ *History, _, c *Call) { c.Stalled = s / 10 },
+		func(_ *History, _, c *Call) { c.Returned = 26 * s },
+	},
+	pretexts: []edit{
+		func(_ *History, _, c *Call) { c.Returned = 25 * s },
+		func(_ *History, _, c *Call) { c.Returned, c.RoundTrip = 25*s+s/2, s/5 },
 	},
 }, {
 	want: "[free] blamed the registry",
@@ -111,6 +116,12 @@ var cases = []struct {
 		fault(Down, 10*s, 19*s), fault(Cordon, 0, 22*s),
 		func(_ *History, other, _ *Call) { other.runs(0, 22*s, Succeeded) },
 		func(_ *History, other, _ *Call) { other.Returned, other.Killed = Never, s },
+		func(_ *History, other, _ *Call) {
+			*other = waiter(0, 14*s)
+			timesOutFarAway(nil, nil, other)
+			other.givesUp(15*s, 20*s)
+			other.Exited = other.Returned
+		},
 	},
 	pretexts: []edit{
 		fault(Down, 2*s, 3*s),
