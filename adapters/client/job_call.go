@@ -58,6 +58,7 @@ type jobCall struct {
 	obstacle         atomic.Pointer[Waiting]
 	reported         atomic.Bool // it has waited long enough to be listed
 	timedOut         atomic.Bool // see [Client.endWait]
+	hasWon           atomic.Bool // a take has won the scope
 
 	// Guarded by the client's mu.
 	state     jobState

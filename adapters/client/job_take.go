@@ -50,6 +50,7 @@ func (j *jobCall) take(ctx, waiting context.Context) (r *run, answer *controlpb.
 	for h := &j.client.holder; ; j.client.refreshSessions(request) {
 		answer, err = j.consult(waiting, lingering, request)
 		if runqueue.Step(answer.GetNext()) == runqueue.Run {
+			j.hasWon.Store(true)
 			if h, r, err = j.awaitLease(ctx, request, answer); r == nil && err == nil {
 				continue
 			}

@@ -11,6 +11,7 @@ import (
 func init() {
 	overtime.OfClient = func(c any) *overtime.Contact { return c.(*Client).registryContact() }
 	overtime.EndWait = func(c any, scope string) bool { return c.(*Client).endWait(scope) }
+	overtime.HasWon = func(c any, scope string) bool { return c.(*Client).hasWon(scope) }
 }
 
 func (c *Client) registryContact() *overtime.Contact {
@@ -36,6 +37,14 @@ func (j *jobCall) markEarly() (unmark func()) {
 		defer c.mu.Unlock()
 		c.jobs.early = slices.DeleteFunc(c.jobs.early, func(other *jobCall) bool { return other == j })
 	}
+}
+
+// hasWon implements [overtime.HasWon].
+func (c *Client) hasWon(scope string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	j := c.jobs.calls[scope]
+	return j != nil && j.hasWon.Load()
 }
 
 // endWait implements [overtime.EndWait]. The call runs in another goroutine, which may not have got as far as its first try.

@@ -70,6 +70,9 @@ func (j *Job) finishTry(ctx context.Context, deadline time.Time, early <-chan ex
 			known = <-early
 		}
 		if extra.Err() != nil {
+			if time.Since(deadline) >= overtime.Limit && overtime.HasWon(j.Client, j.Scope.ID) {
+				contact.Await(ctx, deadline.Add(2*overtime.Limit))
+			}
 			return cmp.Or(known.why, why)
 		} else if !mayWin() || why.Obstacle == client.Unreachable && contact.Remaining() == 0 {
 			return why

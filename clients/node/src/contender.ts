@@ -68,6 +68,7 @@ export class Contender {
   #pending: Promise<unknown> | undefined // the requests that were started while the work ran
   #isLeaving = false
   #hasWaited = false // its first try is over
+  #hasWon = false
   #firstAnswerTook = 0
 
   /** The caller must in the end call {@link finish}. */
@@ -80,6 +81,11 @@ export class Contender {
   /** Why the call waits, if that is known. */
   get why(): string {
     return this.#claim.nodes.trouble || (this.#obstacle?.detail ?? '')
+  }
+
+  /** Whether a take has won the scope. */
+  get hasWon(): boolean {
+    return this.#hasWon
   }
 
   /** How long to wait for the answer to a last request. */
@@ -214,6 +220,7 @@ export class Contender {
     const answer = await this.#ask(), { slot, nodes } = this.#claim, { left } = this.wish
     if (!slot) return answer.next
     const { session } = slot.shared, revision = Math.max(answer.revision ?? 0, answer.session?.revision ?? 0)
+    this.#hasWon = true
     this.#obstacle = { kind: 'vacant', detail: 'its lease is not confirmed yet' }
     await idle(Infinity, session.ready, session.ended, left)
     if (left.aborted) return 'take'

@@ -72,12 +72,15 @@ export class Turn implements Wish {
   async #acquire(contender: Contender, signal: Signal, deadline: number): Promise<Begun> {
     const timedOut = (): GaveUp =>
       new GaveUp([`gave up on ${this.scope} after ${this.#timeout} ms`, contender.why].filter(Boolean).join(': '))
-    const least = Math.max(deadline + lateBy, now() + silence), limit = deadline + (this.options.timeout === 0 ? 0 : overtime)
+    const least = Math.max(deadline + lateBy, now() + silence)
+    let limit = deadline + (this.options.timeout === 0 ? 0 : overtime)
     const timeOut = async (): Promise<void> => {
       const decided = settled(acquiring)
       this.#over.abort('timeout')
       cancels.push(after(Math.min(sendsWithin, limit - deadline), () => { this.#late.abort('timeout') }))
       await contender.outwait(least, limit, decided, this.left)
+      // To give up now would waste the attempt, and leave no time for the release.
+      if (contender.hasWon && now() >= limit) await contender.outwait(least, limit += overtime, decided, this.left)
       if (!decided.aborted) this.endWait(timedOut())
     }
     const cancels = [

@@ -39,6 +39,13 @@ class TakeTest(ClusterCase):
         call.patience = patience_after(0.3)
         self.assertEqual(call.due(), call.deadline + 0.25)
 
+    def test_a_take_that_has_won_gets_more_overtime(self) -> None:
+        call = Call(self.scope, {"timeout": PATIENCE})
+        with mock.patch.object(call.pool.contact, "extend", max):  # the registry keeps answering
+            self.assertAlmostEqual(call.due(), call.deadline + 5)
+            call.note_win()
+            self.assertAlmostEqual(call.due(), call.deadline + 10)
+
     def test_a_run_that_begins_just_after_the_timeout_is_kept(self) -> None:
         self.enterContext(mock.patch("leadership._call.SILENCE", PATIENCE))
 

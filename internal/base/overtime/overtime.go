@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// Limit is the longest overtime.
+	// Limit is the longest overtime. A call whose take has won gets as much again to confirm its lease, because giving up would
+	// waste the attempt, and leave no time for the release.
 	Limit = 5 * time.Second
 	// ConnectLimit is the part of it in which a call may still be connecting. A later take might not finish.
 	ConnectLimit = 2750 * time.Millisecond

@@ -50,7 +50,7 @@ func (h History) faults(c Call, kinds ...Kind) (spans []span) {
 func (h History) abandoned(c Call) (spans []span) {
 	for _, o := range h.rivals(c) {
 		gone := min(o.Killed, o.Exited)
-		cutOff := touches(h.life(o), h.faults(o, Down, Silent)) || o.Due <= o.Returned && o.stalledAtEnd() || o.usedUpOvertime()
+		cutOff := touches(h.life(o), h.faults(o, Down, Silent)) || o.Due <= o.Returned && o.stalledAtEnd()
 		if gone != Never && gone < o.Returned+soon && (gone == o.Killed || cutOff) {
 			spans = append(spans, span{h.life(o).to, max(gone, c.Called) + recovery})
 		}
@@ -87,12 +87,6 @@ func (h History) returnBy(c Call, due Time) Time {
 // hadAnswers reports whether a call has timed out on a far registry, which neither a fault nor the machine made look silent.
 func (h History) hadAnswers(c Call) bool {
 	return c.TimedOut && c.RoundTrip > 0 && c.Returned != Never && !c.stalledAtEnd() && !touches(h.life(c), h.obstacles(c))
-}
-
-// usedUpOvertime reports whether a call has reached the limit of its overtime, on a registry so far away that a first try can
-// take longer. The margin allows for stalls, which the clock omits.
-func (c Call) usedUpOvertime() bool {
-	return c.TimedOut && c.Began == Never && c.Returned != Never && c.travel() > overtime && c.Returned-c.Due >= overtime-prompt
 }
 
 // stalledAtEnd reports whether the machine may have used up the time for which an ending call waits for an answer.

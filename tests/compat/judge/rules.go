@@ -27,7 +27,7 @@ type Rule string
 const (
 	// Prompt means that a call returns within half a second of its deadline or cancellation, unless its function is
 	// running or its success is being recorded. A timeout that ends only the wait may be outlasted by 5 s while a far or
-	// recovering registry keeps answering. A signalled command whose TTL exceeds 5 s also gets the round trips for its release.
+	// recovering registry keeps answering, and by a far try that wins. A signalled command whose TTL exceeds 5 s also gets the round trips for its release.
 	// A call that must not wait returns soon, unless there is an outage.
 	Prompt Rule = "prompt"
 	// Free means that a scope is free soon after its calls have ended and the registry can be reached. An ended
@@ -90,6 +90,9 @@ func (h History) ExcusedByStalls() int {
 
 func (h History) late(c Call) string {
 	delay := h.wait(c).to - h.returnBy(c, c.Due)
+	if c.TimedOut && c.Began != Never { // a take that has won may outlast the overtime, but not its round trips
+		delay -= prompt + c.travel() - c.Overtime()
+	}
 	if recording := c.Key != "" && c.Result == Succeeded; !recording {
 		delay = max(delay, h.life(c).to-h.returnBy(c, max(c.Due, c.Ended)))
 	}
@@ -131,7 +134,7 @@ func (h History) keptOut(c Call) string {
 
 func (h History) gaveUpTrying(c Call) string {
 	first := !slices.ContainsFunc(h.rivals(c), func(o Call) bool { return o.Called < c.Returned })
-	return problemIf(c.Began == Never && first && h.hadAnswers(c) && !c.usedUpOvertime(), "gave up its first try for a free scope")
+	return problemIf(c.Began == Never && first && h.hadAnswers(c), "gave up its first try for a free scope")
 }
 
 func (h History) blamedRegistry(c Call) string {

@@ -66,6 +66,10 @@ var cases = []struct {
 	want:   "[prompt] 0.90 s too late",
 	breach: both(timesOutFarAway, func(_ *History, other, c *Call) { other.runs(0, 30*s, Succeeded); c.givesUp(21*s, 27*s) }),
 }, {
+	want:    "[prompt] 0.50 s too late",
+	breach:  both(timesOutFarAway, func(_ *History, _, c *Call) { c.Due = 21 * s; c.runs(28*s, 28*s, Succeeded) }),
+	excuses: []edit{func(_ *History, _, c *Call) { c.runs(27*s, 27*s, Succeeded) }},
+}, {
 	want:    "[prompt] 3.50 s too late",
 	breach:  func(_ *History, _, c *Call) { c.runs(20*s, 21*s, Stopped); c.givesUp(21*s, 25*s) },
 	excuses: []edit{signalledWithLongLease},
@@ -83,11 +87,6 @@ var cases = []struct {
 	breach: both(timesOutFarAway, func(_ *History, _, c *Call) { c.Scope = "y"; c.givesUp(21*s, 21*s) }),
 	excuses: []edit{
 		fault(Silent, 20*s, 30*s), func(_ *History, _, c *Call) { c.TimedOut = false }, func(_ *History, _, c *Call) { c.Stalled = s / 10 },
-		func(_ *History, _, c *Call) { c.Returned = 26 * s },
-	},
-	pretexts: []edit{
-		func(_ *History, _, c *Call) { c.Returned = 25 * s },
-		func(_ *History, _, c *Call) { c.Returned, c.RoundTrip = 25*s+s/2, s/5 },
 	},
 }, {
 	want: "[free] blamed the registry",
@@ -116,12 +115,6 @@ var cases = []struct {
 		fault(Down, 10*s, 19*s), fault(Cordon, 0, 22*s),
 		func(_ *History, other, _ *Call) { other.runs(0, 22*s, Succeeded) },
 		func(_ *History, other, _ *Call) { other.Returned, other.Killed = Never, s },
-		func(_ *History, other, _ *Call) {
-			*other = waiter(0, 14*s)
-			timesOutFarAway(nil, nil, other)
-			other.givesUp(15*s, 20*s)
-			other.Exited = other.Returned
-		},
 	},
 	pretexts: []edit{
 		fault(Down, 2*s, 3*s),

@@ -37,6 +37,7 @@ class Call(Holder):
         self._first_answer_by = _clock.now() + SILENCE
         self._limit_at = self.deadline + (OVERTIME if timeout else 0)  # the end of its overtime
         self.send_by = min(self.deadline + SENDS_WITHIN, self._limit_at)
+        self._winners_limit_at = self._limit_at + OVERTIME
         identity = identify(scopes, options, is_job=is_job)
         self.pool = pool_for(identity)
         super().__init__(identity.ttl, options, Monitor(self.pool.lock, self.pool.gate))  # keepalives skip the gate
@@ -82,6 +83,11 @@ class Call(Holder):
     def due(self) -> float:
         """Return when the caller stops waiting, for the scope or for its release, unless the registry answers again."""
         return self.pool.contact.extend(self._least(), self._limit_at)
+
+    def note_win(self) -> None:
+        """Allow time to confirm the lease. To give up before that would waste the attempt, and leave no time for the release."""
+        if not self.has_left:
+            self._limit_at = self._winners_limit_at
 
     def _least(self) -> float:
         return self._return_by if self._return_by < math.inf else max(self.deadline + LATE_BY, self._first_answer_by)

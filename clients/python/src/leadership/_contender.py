@@ -166,6 +166,7 @@ class Contender:
         if not (slot := self._claim.slot):
             return str(answer["next"])
         self._obstacle = "its lease is not confirmed yet"
+        self.call.note_win()
         await self._await_lease(slot)
         if not await self._hand_over(slot, answer) and not self._is_unwanted():
             slot.shared.stop()
