@@ -15,8 +15,13 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// maxConflictPause bounds the random pause of a copy whose appends others keep overtaking.
-const maxConflictPause = 250 * time.Millisecond
+const (
+	// maxConflictPause bounds the random pause of a copy whose appends others keep overtaking.
+	maxConflictPause = 250 * time.Millisecond
+	// maxQuiet is the longest time from one call to the next while a copy holds an append back. A caller whose timeout has passed
+	// takes a much longer gap between two replies for a dead store.
+	maxQuiet = 300 * time.Millisecond
+)
 
 // Submit queues commands for the log. It may drop them, so callers must repeat a command until it is applied.
 func (l *Log) Submit(commands []*logpb.Command) {
@@ -137,7 +142,7 @@ func (l *Log) appended(s *slot, r *store.Reply) {
 		l.conflicts++
 		took := min(max(l.appendTook, time.Millisecond), maxConflictPause)
 		if !l.askForTurn(took) && l.conflicts > 1 { // the first refusal often means only that this copy had not fetched for a while
-			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts-1, 8), maxConflictPause)))
+			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts-1, 8), maxConflictPause, max(maxQuiet-l.appendTook, 0))))
 		}
 	default:
 		if s.failures > 1 {

@@ -35,10 +35,10 @@ type turn struct {
 	wallNs int64
 }
 
-// granted is another copy's request, and when this copy stops honouring it.
+// granted is another copy's request, when this copy first saw it, and when it stops honouring it.
 type granted struct {
-	turn turn
-	ends core.Time
+	turn       turn
+	seen, ends core.Time
 }
 
 // turns is what a copy knows of the requests.
@@ -79,10 +79,13 @@ func (l *Log) askForTurn(took time.Duration) bool {
 	return t.own != turn{}
 }
 
-// served reports whether a request is of no more use.
+// served reports whether a request is of no more use. It is then deleted, so that a dead copy's does not delay each new copy.
 func (l *Log) served(t turn) bool {
 	if t.copy == l.env.Config.ID {
 		return l.turns.own == turn{}
+	}
+	if g := l.turns.others[t.copy]; g.turn == t && l.env.Now.Sub(g.seen) >= maxTurn {
+		return true
 	}
 	return l.latest.Lead.Holder == uint64(t.copy) && l.end.index > t.index || time.Duration(l.env.Wall-t.wallNs) > turnKeptFor
 }
@@ -101,17 +104,18 @@ func (l *Log) yieldTurns() {
 		if !ok || o.copy == l.env.Config.ID {
 			continue
 		}
-		ends := t.others[o.copy].ends
-		switch {
-		case l.served(o):
-			ends = l.env.Now
-		case t.others[o.copy].turn != o:
+		g := t.others[o.copy]
+		if g.turn != o {
 			// The wait also delays failovers, which a short TTL is meant to hurry.
-			ends = l.env.Now.Add(min(o.lasts, maxTurn, l.env.Config.DirectTTL/2))
+			g = granted{o, l.env.Now, l.env.Now.Add(min(o.lasts, maxTurn, l.env.Config.DirectTTL/2))}
 		}
-		if t.others[o.copy] = (granted{o, ends}); ends > l.env.Now && (t.own == turn{} || o.before(t.own)) && !l.keeper.leaseAwaitsAppend() {
-			t.heldUntil = max(t.heldUntil, ends)
-			l.fetchAt = min(l.fetchAt, ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond))) // the store may send no notifications
+		if l.served(o) {
+			g.ends = l.env.Now
+		}
+		if t.others[o.copy] = g; g.ends > l.env.Now && (t.own == turn{} || o.before(t.own)) && !l.keeper.leaseAwaitsAppend() {
+			t.heldUntil = max(t.heldUntil, g.ends)
+			// The store may send no notifications.
+			l.fetchAt = min(l.fetchAt, g.ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond)), l.fetchedAt.Add(maxQuiet))
 		}
 	}
 }
