@@ -72,6 +72,7 @@ var regressions = []struct {
 
 	{LogDirect, "default", 53200380, "an evicted leader waited for other copies' turns until its session ended"},
 	{LogDirect, "default", 55500206, "the same, with many short turns in a row"},
+	{LogDirect, "default", 484, "a copy left the queue to a session that had just ended"},
 }
 
 func TestSeedsThatOnceFailed(t *testing.T) {

@@ -241,6 +241,10 @@ func (l *Log) StewardLooksDead() bool {
 // Seniority returns how many responsive sessions of services are older than this copy's, or false if it has none.
 func (l *Log) Seniority() (older int, ok bool) {
 	responsive := core.SortedKeysWhere(l.keeper.watched, func(w *watchedSession) bool { return !w.noted && !w.job })
+	responsive = slices.DeleteFunc(responsive, func(id core.SessionID) bool { // the keeper has not seen the entry that is being applied
+		_, open := l.env.Registry.Session(id)
+		return !open
+	})
 	older = slices.IndexFunc(responsive, func(id core.SessionID) bool { return l.keeper.own[id] != nil })
 	return older, older >= 0
 }
