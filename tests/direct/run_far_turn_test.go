@@ -16,7 +16,7 @@ func (f *fleet) leaveRequest() {
 	if err != nil {
 		f.Fatal(err)
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	request := store.Cell{Name: "t-2", Value: fmt.Appendf(nil, "2 1 1 %d %d", 2*time.Second, time.Now().UnixNano())}
 	if r := log.Do(f.Context(), &store.Call{Renew: &store.Renew{Hints: []store.Cell{request}}}); r.Status != store.OK {
 		f.Fatal(r.Text)
