@@ -24,6 +24,9 @@ func (l *Log) pollInterval() time.Duration { return min(l.env.Registry.ShortestT
 
 func (l *Log) nextFetch() core.Time {
 	at := min(l.fetchAt, l.fetchedAt.Add(max(l.pollInterval(), l.pollAfter)))
+	if l.turns.heldUntil != core.MinTime && len(l.planned)+len(l.decisions)+len(l.queue) > 0 {
+		at = min(at, l.fetchedAt.Add(maxQuiet))
+	}
 	if l.fetchedAt < l.appendFrom {
 		return min(at, l.appendFrom)
 	}

@@ -84,7 +84,7 @@ func (l *Log) served(t turn) bool {
 	if t.copy == l.env.Config.ID {
 		return l.turns.own == turn{}
 	}
-	if g := l.turns.others[t.copy]; g.turn == t && l.env.Now.Sub(g.seen) >= maxTurn {
+	if g := l.turns.others[t.copy]; g.turn == t && l.fetchedAt.Sub(g.seen) >= maxTurn {
 		return true
 	}
 	return l.latest.Lead.Holder == uint64(t.copy) && l.end.index > t.index || time.Duration(l.env.Wall-t.wallNs) > turnKeptFor
@@ -114,8 +114,7 @@ func (l *Log) yieldTurns() {
 		}
 		if t.others[o.copy] = g; g.ends > l.env.Now && (t.own == turn{} || o.before(t.own)) && !l.keeper.leaseAwaitsAppend() {
 			t.heldUntil = max(t.heldUntil, g.ends)
-			// The store may send no notifications.
-			l.fetchAt = min(l.fetchAt, g.ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond)), l.fetchedAt.Add(maxQuiet))
+			l.fetchAt = min(l.fetchAt, g.ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond))) // the store may send no notifications
 		}
 	}
 }
