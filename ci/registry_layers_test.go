@@ -13,7 +13,7 @@ import (
 
 // This file has the rules for the layers of core/registry. The compiler already keeps a layer from importing a higher one.
 
-// entryPoints are the only functions of the released API that may change a registry.
+// entryPoints are the only functions of the public API that may change a registry.
 var entryPoints = []string{
 	"registry.New", "registry.Restore", "registry.ReadSnapshot",
 	"registry.Registry.Apply", "registry.Registry.ApplyMembers", "registry.Registry.Relocate", "registry.Registry.Limit",

@@ -62,34 +62,34 @@ func (g *Registry) electable(b *election.Ballot, sc *scope) (ready, waiting bool
 }
 
 // Obstacle says why a session cannot be elected for a scope, or why the scope does not move.
-type Obstacle string
+type Obstacle = election.Obstacle
 
 // The obstacles of a session.
 const (
-	ObstacleAbsent         Obstacle = "absent"          // the assignee has no live session
-	ObstacleNotCampaigning Obstacle = "not-campaigning" // it does not campaign for the scope
-	ObstacleCordoned       Obstacle = "cordoned"        // its member, its process or one of its labels is cordoned
-	ObstacleIneligible     Obstacle = "ineligible"      // gossip reports its member as dead, left or unsupported
-	ObstacleBackingOff     Obstacle = "backing-off"     // it released the scope, and is still backing off
-	ObstacleFull           Obstacle = "full"            // it leads as many scopes as one session may
-	ObstacleAtCapacity     Obstacle = "at-capacity"     // it has as many shards as its capacity allows
-	ObstacleUnresponsive   Obstacle = "unresponsive"    // it is marked unresponsive
-	ObstacleUnprepared     Obstacle = "unprepared"      // it, or every successor of the scope, has just failed to prepare
-	ObstacleOpening        Obstacle = "opening"         // it must first open the shards that it has been given
-	ObstacleStalled        Obstacle = "stalled"         // like ObstacleOpening, but opening has taken [core.SlowOpening] or more
-	ObstacleFailing        Obstacle = "failing"         // it has failed at shards, or died with them, and waits for its next try
+	ObstacleAbsent         Obstacle = "absent"                    // the assignee has no live session
+	ObstacleNotCampaigning Obstacle = "not-campaigning"           // it does not campaign for the scope
+	ObstacleCordoned       Obstacle = "cordoned"                  // its member, its process or one of its labels is cordoned
+	ObstacleIneligible     Obstacle = "ineligible"                // gossip reports its member as dead, left or unsupported
+	ObstacleBackingOff     Obstacle = "backing-off"               // it released the scope, and is still backing off
+	ObstacleFull           Obstacle = "full"                      // it leads as many scopes as one session may
+	ObstacleAtCapacity     Obstacle = "at-capacity"               // it has as many shards as its capacity allows
+	ObstacleUnresponsive   Obstacle = "unresponsive"              // it is marked unresponsive
+	ObstacleUnprepared     Obstacle = election.ObstacleUnprepared // it, or every successor of the scope, has just failed to prepare
+	ObstacleOpening        Obstacle = election.ObstacleOpening    // it must first open the shards that it has been given
+	ObstacleStalled        Obstacle = "stalled"                   // like ObstacleOpening, but opening has taken [core.SlowOpening] or more
+	ObstacleFailing        Obstacle = election.ObstacleFailing    // it has failed at shards, or died with them, and waits for its next try
 )
 
 // The obstacles of a scope.
 const (
-	ObstacleMoving     Obstacle = "moving"      // the handover to the assignee is pending
-	ObstacleForming    Obstacle = "forming"     // elections wait for the first members, or for old leases to expire
-	ObstacleHandover   Obstacle = "handover"    // a handover is pending, or the leader's drain is going to request one
-	ObstacleRunningJob Obstacle = "running-job" // a move would end the run of a job
-	ObstacleHeld       Obstacle = "held"        // an operator has placed the scope
-	ObstacleAssigned   Obstacle = "assigned"    // the scope has an assignment, so the rebalancer leaves it alone
-	ObstacleSettling   Obstacle = "settling"    // the assignee has lost the scope, and has not been stable for long enough since
-	ObstacleQueued     Obstacle = "queued"      // the move is about to start, or waits for room among the pending handovers
+	ObstacleMoving     Obstacle = "moving"                    // the handover to the assignee is pending
+	ObstacleForming    Obstacle = election.ObstacleForming    // elections wait for the first members, or for old leases to expire
+	ObstacleHandover   Obstacle = election.ObstacleHandover   // a handover is pending, or the leader's drain is going to request one
+	ObstacleRunningJob Obstacle = election.ObstacleRunningJob // a move would end the run of a job
+	ObstacleHeld       Obstacle = election.ObstacleHeld       // an operator has placed the scope
+	ObstacleAssigned   Obstacle = "assigned"                  // the scope has an assignment, so the rebalancer leaves it alone
+	ObstacleSettling   Obstacle = "settling"                  // the assignee has lost the scope, and has not been stable for long enough since
+	ObstacleQueued     Obstacle = election.ObstacleQueued     // the move is about to start, or waits for room among the pending handovers
 
 	ObstacleScopeCordoned Obstacle = "scope-cordoned" // an operator keeps the scope without a leader
 	ObstacleLoading       Obstacle = "loading"        // the leader is opening the shard, and rebalancing lets it finish
@@ -227,7 +227,7 @@ func (g *Registry) whyStays(sc *scope, wallNs int64) Obstacle {
 	if sc.Ask != nil {
 		return ObstacleHandover
 	}
-	return Obstacle(g.m.MoveObstacle(sc, wallNs))
+	return g.m.MoveObstacle(sc, wallNs)
 }
 
 // Prospect says how the election rule would treat a session that has not been opened.

@@ -7,13 +7,14 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry/internal/apply"
 	"github.com/omnirelay/leadership/core/registry/internal/election"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
 // ExitsOnHandoverLabel is a session label. With the value "true" it says that the process stops campaigning once it is
 // asked to hand a scope over, so the handover cannot be cancelled from then on.
-const ExitsOnHandoverLabel = "exits-on-handover"
+const ExitsOnHandoverLabel = apply.ExitsOnHandoverLabel
 
 // HandOvers describes the n scopes with the oldest pending handover requests.
 func (g *Registry) HandOvers(n int) (first []ScopeStatus) {

@@ -81,15 +81,15 @@ func VerifyChain(prev *core.Record, records []*core.Record) error {
 // Reasons for reporting a split-brain.
 const (
 	// SplitBrainTwoClaimants means that both a member and the leader according to the log claim a scope.
-	SplitBrainTwoClaimants = "two-claimants"
+	SplitBrainTwoClaimants = tables.SplitBrainTwoClaimants
 	// SplitBrainUnknownClaimant means that a member claims a scope under a fencing token that is unknown to the log or no longer
 	// current.
-	SplitBrainUnknownClaimant = "unknown-claimant"
+	SplitBrainUnknownClaimant = tables.SplitBrainUnknownClaimant
 	// SplitBrainLeaderGone means that gossip reports a leader as dead or left although its lease is valid.
-	SplitBrainLeaderGone = "leader-gone"
+	SplitBrainLeaderGone = tables.SplitBrainLeaderGone
 	// SplitBrainSetBack means that a member has seen a fencing token that the log never issued. Either the log was rolled back,
 	// or the member is wrong.
-	SplitBrainSetBack = "log-set-back"
+	SplitBrainSetBack = tables.SplitBrainSetBack
 )
 
 // IsNews reports whether a split-brain report would be recorded: it is not in the history, and is not about a fencing token

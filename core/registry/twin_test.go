@@ -532,7 +532,7 @@ func (w *twin) movable(sc *twinScope) bool {
 
 func (w *twin) observe(c *logpb.ObserveMembers) twinResult {
 	for _, p := range c.Members {
-		w.believe(registry.Observation(tables.ObservationOf(p)))
+		w.believe(tables.ObservationOf(p))
 	}
 	w.settle()
 	return twinResult{}

@@ -66,8 +66,7 @@ func (g *Elector) CanMoveExcept(sc *scope, except Exclusion) bool {
 	return g.WaitsForLease(sc, "") || !g.State.Forming && g.HasEligibleCandidate(sc, func(s *session) bool { return except(s) || s.Noted })
 }
 
-// Obstacle says why a scope does not move, or why a session takes no further shard. Package registry publishes these values as its
-// own type Obstacle.
+// Obstacle says why a scope does not move, or why a session takes no further shard.
 type Obstacle string
 
 // The obstacles that the protocol decides.

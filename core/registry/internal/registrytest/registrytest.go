@@ -1,7 +1,7 @@
 // Package registrytest drives a registry for the tests of all its layers.
 //
 // A [Script] applies commands that are written as in the stories of core/registry/testdata, a [Fixture] applies commands as messages,
-// and [Machine] shows the tables behind the released API.
+// and [Machine] shows the tables behind the public API.
 package registrytest
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry/internal/apply"
 )
 
-// Machine returns the state machine of a registry. It uses reflection, because an accessor would become part of the released API.
+// Machine returns the state machine of a registry. It uses reflection, because an accessor would become part of the public API.
 func Machine(g *registry.Registry) *apply.Machine {
 	return (*apply.Machine)(reflect.ValueOf(g).Elem().FieldByName("m").UnsafePointer())
 }
