@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -14,9 +13,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
-
-// ErrUnsupported means that a call needs a newer release on the cluster's nodes.
-var ErrUnsupported = errors.New("the cluster does not support this call yet; upgrade all of its nodes to release 0.4 or later")
 
 // Assignment gives a scope to a process.
 type Assignment struct {
@@ -33,7 +29,7 @@ type Assignment struct {
 // the assignments are recorded, and does not wait for the handovers.
 //
 // The cluster, and not the local clock, decides whether the leadership is still valid. If it is not, nothing changes,
-// and the error wraps a *[core.StaleError]. If the cluster is too old, the error wraps [ErrUnsupported].
+// and the error wraps a *[core.StaleError].
 //
 // One request holds thousands of scopes, and the cluster applies all of them or none. A larger call is split into
 // requests that are each checked against t, so after an error its first part may have been applied. Repeating the call
@@ -125,7 +121,7 @@ type AssignmentStatus struct {
 }
 
 // Assignments lists the assignments of a scope, or of the scopes that match a pattern such as shard/orders/*, sorted by
-// scope. An empty pattern lists all of them. If the cluster is too old, the error wraps [ErrUnsupported].
+// scope. An empty pattern lists all of them.
 func (c *Client) Assignments(ctx context.Context, pattern string) ([]AssignmentStatus, error) {
 	var all []AssignmentStatus
 	for r := (&controlpb.ListAssignmentsRequest{Scope: pattern, Linearizable: true}); ; {
@@ -150,11 +146,8 @@ func (c *Client) placement() controlpb.LeadershipPlacementServiceClient {
 	return controlpb.NewLeadershipPlacementServiceClient(c)
 }
 
-// placementError wraps the error of a call, and adds the errors that callers test for.
+// placementError wraps the error of a call, and adds the error that callers test for.
 func placementError(method string, err error) error {
-	if unsupported(err) {
-		return fmt.Errorf("client: %s: %w: %w", method, ErrUnsupported, err)
-	}
 	if stale, is := fence.StaleFrom(err); is {
 		return fmt.Errorf("client: %s: %w", method, &staleRefusal{stale, err})
 	}

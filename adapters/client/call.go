@@ -28,7 +28,7 @@ import (
 // twice, so a write must have a request id.
 //
 // If a node refuses the credential of an older connection, Invoke repeats the call on a new one, which presents the current
-// certificate.
+// certificate. If a node does not know the method, the error wraps [ErrUnsupported].
 func (c *Client) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
@@ -44,7 +44,7 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 			retry, err = c.invokeAt(ctx, address, method, args, reply, options)
 		}
 		if !retry || status.Code(err) == codes.Unauthenticated {
-			return err
+			return noteOldNode(err)
 		}
 		if ctx.Err() != nil && len(failed) > 0 {
 			break // what nodes said before tells more

@@ -7,15 +7,14 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // RunAndDrain is like [Client.Run], but when ctx ends, the process keeps leading each scope until its successor has returned
 // from [Options.Prepare]. The context of f then ends with a [*HandOver]. Use it with a context that SIGTERM ends.
 //
-// It does not wait for a scope that no other process can take over, or if the registry is older than protocol 7. The remaining
-// contexts end when the time within has passed, when the lease lapses, or at [Client.Close]. If within is 0, it equals Run.
+// It does not wait for a scope that no other process can take over. The remaining contexts end when the time within has
+// passed, when the lease lapses, or at [Client.Close]. If within is 0, it equals Run.
 func (c *Client) RunAndDrain(ctx context.Context, scopes []Scope, within time.Duration, f func(ctx context.Context, t Token) error) error {
 	if within < 0 {
 		return fmt.Errorf("client: RunAndDrain: the time limit is %v, and must not be negative", within)
@@ -46,8 +45,8 @@ func (c *Client) RunAndDrain(ctx context.Context, scopes []Scope, within time.Du
 func (r *run) drain(within time.Duration) {
 	c := r.client
 	c.mu.Lock()
-	selectors, led := r.selectors, core.SortedKeys(r.calls)
-	for _, sel := range selectors {
+	led := core.SortedKeys(r.calls)
+	for _, sel := range r.selectors {
 		c.member.Drain(sel)
 	}
 	r.selectors = nil
@@ -55,7 +54,7 @@ func (r *run) drain(within time.Duration) {
 	c.poke()
 	ctx, cancel := context.WithTimeout(r.ctx, within)
 	defer cancel()
-	for r.awaitsSuccessors(selectors, led) {
+	for r.awaitsSuccessors(led) {
 		if backoff.Sleep(ctx, resignationPoll) {
 			continue
 		}
@@ -66,8 +65,8 @@ func (r *run) drain(within time.Duration) {
 	}
 }
 
-func (r *run) awaitsSuccessors(selectors []*logpb.Selector, led []string) bool {
+func (r *run) awaitsSuccessors(led []string) bool {
 	r.client.mu.Lock()
 	defer r.client.mu.Unlock()
-	return (len(r.calls) > 0 || slices.ContainsFunc(led, r.member.Resigning)) && !slices.ContainsFunc(selectors, r.client.member.DrainIgnored)
+	return len(r.calls) > 0 || slices.ContainsFunc(led, r.member.Resigning)
 }

@@ -34,6 +34,17 @@ var (
 	ErrNotLeading = errors.New("this process does not lead the scope under that fence")
 )
 
+// ErrUnsupported means that a node does not know a call. The nodes must be at least as new as their clients.
+var ErrUnsupported = errors.New("the node is older than this program; upgrade the nodes first")
+
+// noteOldNode wraps [ErrUnsupported] around gRPC's answer to an unknown method. A node's own refusals have a reason.
+func noteOldNode(err error) error {
+	if status.Code(err) == codes.Unimplemented && Reason(err) == "" {
+		return fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
+	return err
+}
+
 // HandOver is the cluster's request to release a scope. It is the cause of a context that ended for that reason.
 type HandOver struct {
 	Reason        string // [core.AskTransfer], [core.AskDrain], [core.AskRebalance], [core.AskAssign], [core.AskShutdown], [core.AskCordon] or [core.AskRetire]

@@ -6,13 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
-
-	"github.com/omnirelay/leadership/wire"
 )
 
 const (
@@ -22,20 +18,8 @@ const (
 	missedHeartbeats = 3
 )
 
-func (w *Watch) heartbeatMs() uint32 {
-	interval := min(max(cmp.Or(w.Probe, maxHeartbeat), minHeartbeat), maxHeartbeat)
-	return uint32(interval.Milliseconds()) //nolint:gosec // bounded above
-}
-
-// silenceLimit returns how long a stream with this response header may be silent. It is 0 if the node has promised no
-// heartbeats.
-func silenceLimit(header metadata.MD) time.Duration {
-	for _, value := range header.Get(wire.HeartbeatHeader) {
-		if ms, err := strconv.ParseUint(value, 10, 32); err == nil {
-			return missedHeartbeats * max(time.Duration(ms)*time.Millisecond, minHeartbeat)
-		}
-	}
-	return 0
+func (w *Watch) heartbeat() time.Duration {
+	return min(max(cmp.Or(w.Probe, maxHeartbeat), minHeartbeat), maxHeartbeat)
 }
 
 // errSilent ends a stream whose heartbeats are missing.
@@ -46,20 +30,18 @@ var errSilent = errors.New("received no event or heartbeat")
 type heartbeats[M any] struct {
 	stream grpc.ServerStreamingClient[M]
 	conn   *connection
-	limit  time.Duration // 0: none
+	limit  time.Duration
 	leave  context.CancelCauseFunc
 	timer  *time.Timer
 }
 
 // receive returns the next message. The time that the caller takes between calls does not count.
 func (h *heartbeats[M]) receive() (*M, error) {
-	if h.limit > 0 {
-		if h.timer == nil {
-			h.timer = time.AfterFunc(h.limit, func() { h.leave(fmt.Errorf("%w for %v", errSilent, h.limit)) })
-		}
-		h.timer.Reset(h.limit)
-		defer h.timer.Stop()
+	if h.timer == nil {
+		h.timer = time.AfterFunc(h.limit, func() { h.leave(fmt.Errorf("%w for %v", errSilent, h.limit)) })
 	}
+	h.timer.Reset(h.limit)
+	defer h.timer.Stop()
 	m, err := h.stream.Recv()
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("the node ended the stream")

@@ -17,20 +17,19 @@ import (
 )
 
 // fadingNode answers every health check. Each of its streams carries one event and five heartbeats, and then nothing.
-type fadingNode struct{ old bool } // an old node ignores the request for heartbeats
+type fadingNode struct{}
 
 func (fadingNode) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
 
 func (fadingNode) Close() error { return nil }
 
-func (n fadingNode) NewStream(ctx context.Context, _ *grpc.StreamDesc, _ string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
-	return &fadingStream{ctx: ctx, old: n.old}, nil
+func (fadingNode) NewStream(ctx context.Context, _ *grpc.StreamDesc, _ string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+	return &fadingStream{ctx: ctx}, nil
 }
 
 type fadingStream struct {
 	grpc.ClientStream
 	ctx     context.Context
-	old     bool
 	request *controlpb.LeadershipSubscribeRequest
 	sent    int
 }
@@ -43,9 +42,6 @@ func (s *fadingStream) SendMsg(m any) error {
 func (s *fadingStream) CloseSend() error { return nil }
 
 func (s *fadingStream) Header() (metadata.MD, error) {
-	if s.old {
-		return metadata.MD{}, nil
-	}
 	return metadata.Pairs(wire.HeartbeatHeader, fmt.Sprint(s.request.GetHeartbeatMs())), nil
 }
 
@@ -55,7 +51,7 @@ func (s *fadingStream) RecvMsg(m any) error {
 	case s.ctx.Err() != nil:
 	case s.sent == 1:
 		e = &controlpb.LeadershipEvent{Kind: controlpb.LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_DECLARED, Revision: s.request.GetFromRevision() + 1}
-	case s.sent <= 6 && !s.old:
+	case s.sent <= 6:
 		time.Sleep(time.Duration(s.request.GetHeartbeatMs()) * time.Millisecond)
 	default:
 		<-s.ctx.Done()
@@ -69,18 +65,16 @@ func TestASilentEventStreamIsReplaced(t *testing.T) {
 		return []string{"event 1 at 0s", "received no event or heartbeat for " + silence + " at " + at, "event 2 at " + at, "2 connections"}
 	}
 	for name, test := range map[string]struct {
-		node        fadingNode
 		probe, busy time.Duration // busy is how long the caller takes for the first event
 		want        []string
 	}{
 		"default":     {want: replaced("9s", "24s")},
 		"with probes": {probe: time.Second, want: replaced("3s", "8s")},
 		"slow caller": {busy: time.Minute, want: replaced("9s", "1m24s")},
-		"old node":    {node: fadingNode{old: true}, want: []string{"event 1 at 0s", "1 connections"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				if have := watchFading(t, test.node, test.probe, test.busy); !slices.Equal(have, test.want) {
+				if have := watchFading(t, test.probe, test.busy); !slices.Equal(have, test.want) {
 					t.Errorf("have %q\nwant %q", have, test.want)
 				}
 			})
@@ -89,11 +83,11 @@ func TestASilentEventStreamIsReplaced(t *testing.T) {
 }
 
 // watchFading describes what happens until the second event, or for an hour.
-func watchFading(t *testing.T, n fadingNode, probe, busy time.Duration) (story []string) {
+func watchFading(t *testing.T, probe, busy time.Duration) (story []string) {
 	dialled, began := 0, time.Now()
 	c := newClient(t, "alice", nil, func(o *Options) {
 		o.Endpoints, o.OnlyEndpoints = []string{"node:1"}, true
-		o.Dial = func(string) (Conn, error) { dialled++; return n, nil }
+		o.Dial = func(string) (Conn, error) { dialled++; return fadingNode{}, nil }
 	})
 	note := func(what any) {
 		story = append(story, fmt.Sprint(what, " at ", time.Since(began).Truncate(time.Second)))

@@ -37,13 +37,13 @@ type Job struct {
 	// the last twentieth of a period, and at most 5 s before its end, waits for the next period and counts for that.
 	Period Period
 	// Attempts limits how many runs of the key may begin, among all callers. With 1 the key runs at most once, and 0 means no
-	// limit. A limit needs protocol 5.
+	// limit.
 	Attempts int
 	// MaxRunTime ends the function's context with [ErrRunTooLong]. 0 means no limit. The scope is released if the
 	// function has not returned 30 s later, or after [Options.Grace].
 	MaxRunTime time.Duration
 	// OverdueAfter is how long the job may go without a success before the cluster reports it as overdue. It is at least a
-	// second, and 0 means one and a half periods. It needs protocol 6, and is ignored with a warning before that.
+	// second, and 0 means one and a half periods.
 	OverdueAfter time.Duration
 	// FailAtLimit returns a refusal at a limit on sessions. Without it the call waits for room, even with [Scope.NoWait].
 	FailAtLimit bool
@@ -76,7 +76,7 @@ type JobRun struct {
 	// PeriodStart is when the period began, in its time zone. It is zero for a named key. Use it instead of the current time,
 	// because a run that had to wait may begin in a later period.
 	PeriodStart time.Time
-	// Attempt counts the runs of the key that have begun, including this one. It is 0 before protocol 5.
+	// Attempt counts the runs of the key that have begun, including this one.
 	Attempt int
 	// MayRepeat is true if the cluster has forgotten old keys of this job to make room, and does not know this named key.
 	// The key may then have succeeded long ago.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -18,14 +17,14 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 	defer r.cancel(nil)
 	r.job, r.f = j, func(ctx context.Context, t Token) error {
 		if j.lock {
-			return j.work(ctx, r, t, &controlpb.BeginRunResponse{})
+			return j.work(ctx, r, t, 0)
 		}
 		begun, err := j.begin(ctx, r, t)
 		if begun == nil {
 			return err // the client campaigns again, unless r has ended
 		}
 		stopWatching()
-		return j.work(ctx, r, t, begun)
+		return j.work(ctx, r, t, begun.GetAttempts())
 	}
 	err := r.begin([]Scope{j.Scope})
 	j.client.mu.Lock()
@@ -55,8 +54,7 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginR
 	allowed, over := err == nil && !answer.GetCompleted(), ctx.Err() != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The answer may have been lost. A verdict with a revision shows that the cluster is new enough to take a result.
-	if allowed || err != nil && j.since.Load() != 0 && j.finalRefusal(err) == nil {
+	if allowed || err != nil && j.finalRefusal(err) == nil { // the answer may have been lost
 		j.begun = t.Fence
 	}
 	if allowed && !over {
@@ -64,7 +62,7 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginR
 	}
 	j.state = jobCampaigning
 	if answer.GetCompleted() {
-		j.released = verdictError(cmp.Or(answer.GetVerdict(), core.KeyCompleted))
+		j.released = verdictError(answer.GetVerdict())
 	}
 	switch why := cmp.Or(j.released, j.finalRefusal(err)); {
 	case why != nil:

@@ -104,7 +104,7 @@ type Options struct {
 	Prepare func(ctx context.Context, t Token) error
 	// PrepareTimeout is how long one call of Prepare may take, from [core.MaxPrepare], which is the default, to
 	// [core.MaxPrepareTimeout]. It does not extend the time limit of [Client.RunAndDrain], and a drain with a time limit waits
-	// at most that long, or MaxPrepare. A registry before protocol 10 always waits for MaxPrepare.
+	// at most that long, or MaxPrepare.
 	PrepareTimeout time.Duration
 	// OnStuck is called if a function has not returned 30 s after its context has ended, or after Grace if that is set. A program
 	// that prefers a restart can exit here.

@@ -63,8 +63,7 @@ type Process struct {
 }
 
 // Processes lists the processes that campaign for a scope, or for any declared scope that matches a pattern such as
-// shard/orders/*. An empty pattern lists all processes. The oldest session comes first. If the cluster is too old, the
-// error wraps [ErrUnsupported].
+// shard/orders/*. An empty pattern lists all processes. The oldest session comes first.
 func (c *Client) Processes(ctx context.Context, pattern string) ([]Process, error) {
 	var all []Process
 	for r := (&controlpb.ListProcessesRequest{Scope: pattern, Linearizable: true}); ; {

@@ -20,13 +20,12 @@ func (o *Options) labelCapacity() {
 }
 
 // callWithinCapacity calls f unless that would exceed the capacity. The registry does not count functions that still run
-// after their leaderships, and knows no capacities before protocol 7.
+// after their leaderships.
 func (r *run) callWithinCapacity(l *leaseContext) error {
 	if c := r.client; c.o.Capacity > 0 && r.job == nil && l.token.ScopeKind == core.KindShard {
 		defer c.shards.Add(-1)
 		if c.shards.Add(1) > int64(c.o.Capacity) {
-			return fmt.Errorf("the process is at its capacity of %d shards; check that its functions return in time, "+
-				"and that the registry runs protocol 7", c.o.Capacity)
+			return fmt.Errorf("the process is at its capacity of %d shards; check that its functions return in time", c.o.Capacity)
 		}
 	}
 	return r.f(l, l.token)
@@ -42,8 +41,8 @@ func (h *holder) giveUp(t Token) {
 	h.member.GiveUp(t.Scope, t.Fence)
 }
 
-// giveUpLapsing releases the shards that giveUp has kept, if their lease was renewed after all. From protocol 9 on, they come back
-// under new fences. mu is held.
+// giveUpLapsing releases the shards that giveUp has kept, if their lease was renewed after all. They come back under new
+// fences. mu is held.
 func (h *holder) giveUpLapsing(now core.Time) {
 	for _, t := range h.lapsing {
 		if held, holds := h.member.Holds(t.Scope, now); holds && held.Fence == t.Fence {

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -68,7 +67,7 @@ func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()
 		case err == nil:
 			fetched()
 			failed = 0
-		case status.Code(err) == codes.Unimplemented || Reason(err) == string(core.CodeUnsupported):
+		case status.Code(err) == codes.Unimplemented:
 			c.logger.Debug("the cluster signs no tokens", "error", err)
 			return
 		case ctx.Err() == nil:

@@ -12,11 +12,11 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/internal/service/explain"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-func (n *node) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
+func (n *node) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitRequest) (*controlpb.ExplainWaitResponse, error) {
 	n.stall(ctx)
 	n.mu.Lock()
 	lonely := n.lonely
@@ -26,17 +26,7 @@ func (n *node) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (
 	}
 	n.registry.mu.Lock()
 	defer n.registry.mu.Unlock()
-	s, known := n.registry.g.Scope(r.GetScope())
-	if !known {
-		return nil, status.Error(codes.NotFound, "no such scope")
-	}
-	return &controlpb.ListScopesResponse{Scopes: []*controlpb.Scope{wire.ScopeProto(s)}}, nil
-}
-
-func (n *node) ListSessions(context.Context, *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
-	n.registry.mu.Lock()
-	defer n.registry.mu.Unlock()
-	return &controlpb.ListSessionsResponse{Cordoned: n.registry.g.Cordoned()}, nil
+	return explain.Wait(n.registry.g, r.GetScope(), core.SessionID(r.GetSession())), nil
 }
 
 // told collects what a client is told that it waits for.

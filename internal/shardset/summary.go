@@ -1,5 +1,5 @@
 // Package shardset summarizes which shards of a set are declared, so that a worker need not list them. Nodes keep the
-// summaries in a [Cache]. The SDK builds its own only for a node of an older release.
+// summaries in a [Cache].
 package shardset
 
 import (
