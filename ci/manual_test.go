@@ -23,7 +23,6 @@ var (
 	externalLink = regexp.MustCompile(`^[a-z]+:`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ +(.*\S)`)
 	pagePath     = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
-	movedPage    = regexp.MustCompile(`^Moved to \[.*\)\.\n$`) // keeps a released address working
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
@@ -39,7 +38,6 @@ func TestManualLinksAreChecked(t *testing.T) {
 			"[f](gone.md) [g](a.md#comment) [h](#gone) `[i](code.md)`\n")},
 		"docs/a.md":          {Data: []byte("## The `Run` call?\n## Notes\n## Notes\n```\n# comment\n[j](code.md)\n```\n")},
 		"docs/sub/README.md": {Data: []byte("[k](../a.md)\n")},
-		"docs/old.md":        {Data: []byte("Moved to [a](a.md).\n")},
 		"docs/orphan.md":     {Data: []byte("[l](orphan.md)\n")},
 	}
 	want := []string{
@@ -149,7 +147,7 @@ func linkProblems(t *testing.T, tree fs.FS) (problems []string) {
 		}
 	}
 	for _, name := range names {
-		if !slices.Contains(reached, name) && !movedPage.MatchString(pages[name]) {
+		if !slices.Contains(reached, name) {
 			problems = append(problems, fmt.Sprintf("%s cannot be reached from %s", name, manualIndex))
 		}
 	}
