@@ -30,7 +30,7 @@ func runShards(t *testing.T, set *shards.Set) {
 
 func TestANewSessionDoesNotListTheShards(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		c, tap := newScenario(t, testcluster.Options{}), newCallTap(nil)
+		c, tap := newScenario(t, testcluster.Options{}), newCallTap()
 		m := tap.member(c, client.Options{MemberID: "a"})
 		runShards(t, must(shards.Open(t.Context(), m, "orders", 600)))
 		c.Await("all shards", func() bool { return len(m.Held()) == 600 })
@@ -71,7 +71,7 @@ func TestAColdStartDeclaresEachShardAtMostOnceForEachNode(t *testing.T) {
 	})
 }
 
-func TestOldAndNewNodesJudgeShardsAlike(t *testing.T) {
+func TestOpenJudgesTheDeclaredShards(t *testing.T) {
 	for declared, want := range map[string]string{
 		"":                              "",
 		"0001=3":                        "",
@@ -90,31 +90,29 @@ func TestOldAndNewNodesJudgeShardsAlike(t *testing.T) {
 		"0000= 0001= 0002= 0004= 0005=": "has 6 shards, not 3",
 		"0000= 0001=3 0002=40 0003=5":   "0002 is one of 40 shards",
 	} {
-		for release, fault := range map[string]func(string) error{"0.6": asRelease06, "current": nil} {
-			virtual.Run(t, release+" "+declared, func(t *testing.T) {
-				c := newScenario(t, testcluster.Options{})
-				m := newCallTap(fault).member(c, client.Options{MemberID: "a"})
-				specs := []*controlpb.ScopeSpec{{Id: "shard/orders2/0000"}}
-				for each := range strings.FieldsSeq(declared) {
-					id, count, _ := strings.Cut(each, "=")
-					spec := &controlpb.ScopeSpec{Id: "shard/orders/" + id}
-					if specs = append(specs, spec); count != "" {
-						spec.Labels = map[string]string{"shards": count}
-					}
+		virtual.Run(t, declared, func(t *testing.T) {
+			c := newScenario(t, testcluster.Options{})
+			m := c.Member(client.Options{MemberID: "a"})
+			specs := []*controlpb.ScopeSpec{{Id: "shard/orders2/0000"}}
+			for each := range strings.FieldsSeq(declared) {
+				id, count, _ := strings.Cut(each, "=")
+				spec := &controlpb.ScopeSpec{Id: "shard/orders/" + id}
+				if specs = append(specs, spec); count != "" {
+					spec.Labels = map[string]string{"shards": count}
 				}
-				must(c.Registry().DeclareScopes(t.Context(), &controlpb.DeclareScopesRequest{Scopes: specs}))
-				set, err := shards.Open(t.Context(), m, "orders", 3)
-				if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
-					t.Fatalf("got %v, want %q", err, want)
+			}
+			must(c.Registry().DeclareScopes(t.Context(), &controlpb.DeclareScopesRequest{Scopes: specs}))
+			set, err := shards.Open(t.Context(), m, "orders", 3)
+			if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				t.Fatalf("got %v, want %q", err, want)
+			}
+			if err == nil {
+				runShards(t, set)
+				for shard := range 3 {
+					c.AwaitLeader(set.Scope(shard), m)
 				}
-				if err == nil {
-					runShards(t, set)
-					for shard := range 3 {
-						c.AwaitLeader(set.Scope(shard), m)
-					}
-				}
-			})
-		}
+			}
+		})
 	}
 }
 
@@ -126,7 +124,7 @@ func TestShardsOutlastSlowNodes(t *testing.T) {
 		"transport: Error while dialing: connect: connection refused":           {0, time.Second},
 	} {
 		virtual.Run(t, failure, func(t *testing.T) {
-			c, tap := newScenario(t, testcluster.Options{}), newCallTap(nil)
+			c, tap := newScenario(t, testcluster.Options{}), newCallTap()
 			m := tap.member(c, client.Options{MemberID: "a"})
 			set := must(shards.Open(t.Context(), m, "orders", 2))
 			fault := func(string) error { return status.Error(codes.Unavailable, failure) }

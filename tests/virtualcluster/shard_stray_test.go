@@ -26,17 +26,14 @@ func TestAStrayScopeStopsNobody(t *testing.T) {
 		{id: "3", early: true}, {id: "0000", early: true}, {id: "0002", early: true}, {id: "0070", early: true},
 		{id: "3", configured: true}, {id: "0004", configured: true}, {id: "0070", configured: true},
 	} {
-		virtual.Run(t, fmt.Sprintf("current %+v", s), func(t *testing.T) { s.play(t, nil) })
-		if s != (slip{id: "0004", configured: true}) { // an old node's list shows this as a configuration of five shards
-			virtual.Run(t, fmt.Sprintf("0.6 %+v", s), func(t *testing.T) { s.play(t, asRelease06) })
-		}
+		virtual.Run(t, fmt.Sprintf("%+v", s), s.play)
 	}
 }
 
-func (s slip) play(t *testing.T, fault func(string) error) {
+func (s slip) play(t *testing.T) {
 	c := newScenario(t, testcluster.Options{})
 	open := func(id string) *shards.Set {
-		return must(shards.Open(t.Context(), newCallTap(fault).member(c, client.Options{MemberID: id}), "orders", 4))
+		return must(shards.Open(t.Context(), c.Member(client.Options{MemberID: id}), "orders", 4))
 	}
 	router, person := open("router"), c.Member(client.Options{MemberID: "person"})
 	for shard := 0; s.configured && shard < 4; shard++ {
@@ -75,7 +72,7 @@ func (s slip) play(t *testing.T, fault func(string) error) {
 		t.Errorf("the coordinator sees %+v, want two workers", l.Processes)
 	}
 	for _, count := range []int{1, 3, 6, 71} {
-		if _, err := shards.Open(t.Context(), newCallTap(fault).member(c, client.Options{MemberID: "other"}), "orders", count); err == nil {
+		if _, err := shards.Open(t.Context(), c.Member(client.Options{MemberID: "other"}), "orders", count); err == nil {
 			t.Errorf("the count %d is accepted too", count)
 		}
 	}

@@ -32,9 +32,9 @@ func startStandby(c scenario, tap *callTap) (leader, standby *client.Client) {
 	return leader, standby
 }
 
-func TestAStandbyListsOnlyAtOldNodesAndSparesSlowOnes(t *testing.T) {
+func TestAStandbyListsNothingAndSparesSlowNodes(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		c, tap := newScenario(t, testcluster.Options{}), newCallTap(nil)
+		c, tap := newScenario(t, testcluster.Options{}), newCallTap()
 		startStandby(c, tap)
 		during := func(fault func(string) error) (asked, listed int) {
 			tap.reset(fault)
@@ -44,12 +44,9 @@ func TestAStandbyListsOnlyAtOldNodesAndSparesSlowOnes(t *testing.T) {
 			calls, _ := tap.reset(nil)
 			return calls["ExplainWait"], calls["ListScopes"] + calls["ListSessions"] + calls["ListProcesses"]
 		}
-		if asked, listed := during(asRelease06); asked > 1 || listed == 0 {
-			t.Errorf("old nodes got %d questions and %d lists", asked, listed)
-		}
 		usual, listed := during(nil)
 		if usual == 0 || listed > 0 {
-			t.Errorf("upgraded nodes got %d questions and %d lists", usual, listed)
+			t.Errorf("healthy nodes got %d questions and %d lists", usual, listed)
 		}
 		if asked, listed := during(func(string) error { return status.Error(codes.DeadlineExceeded, "slow") }); asked+listed > usual+1 {
 			t.Errorf("slow nodes got %d calls, and healthy ones %d", asked+listed, usual)
@@ -57,41 +54,39 @@ func TestAStandbyListsOnlyAtOldNodesAndSparesSlowOnes(t *testing.T) {
 	})
 }
 
-func TestOldAndNewNodesExplainAWaitAlike(t *testing.T) {
-	for release, fault := range map[string]func(string) error{"0.6": asRelease06, "current": nil} {
-		virtual.Run(t, release, func(t *testing.T) {
-			c, tap, ctx := newScenario(t, testcluster.Options{}), newCallTap(fault), t.Context()
-			leader, standby := startStandby(c, tap)
-			want := func(m *client.Client, scope string, o client.Obstacle, detail string) {
-				t.Helper()
-				if w := m.Explain(ctx, scope); w.Scope != scope || w.Obstacle != o || !strings.Contains(w.Detail, detail) {
-					t.Errorf("got %s: %v, want %s: %s", w.Obstacle, w, o, detail)
-				}
+func TestEveryObstacleOfAWaitIsExplained(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c, tap, ctx := newScenario(t, testcluster.Options{}), newCallTap(), t.Context()
+		leader, standby := startStandby(c, tap)
+		want := func(m *client.Client, scope string, o client.Obstacle, detail string) {
+			t.Helper()
+			if w := m.Explain(ctx, scope); w.Scope != scope || w.Obstacle != o || !strings.Contains(w.Detail, detail) {
+				t.Errorf("got %s: %v, want %s: %s", w.Obstacle, w, o, detail)
 			}
-			wantBusy := func(scope, detail string) {
-				t.Helper()
-				err := tap.member(c, client.Options{MemberID: "a"}).Run(ctx, []client.Scope{{ID: scope, NoWait: true}}, nil)
-				if !errors.Is(err, client.ErrBusy) || !strings.Contains(err.Error(), detail) {
-					t.Errorf("a try got %v, want %s", err, detail)
-				}
+		}
+		wantBusy := func(scope, detail string) {
+			t.Helper()
+			err := tap.member(c, client.Options{MemberID: "a"}).Run(ctx, []client.Scope{{ID: scope, NoWait: true}}, nil)
+			if !errors.Is(err, client.ErrBusy) || !strings.Contains(err.Error(), detail) {
+				t.Errorf("a try got %v, want %s", err, detail)
 			}
-			want(standby, "job", client.Led, "a, as process 7 on h, has led it since")
-			want(leader, "job", client.Vacant, "just taking over")
-			wantBusy("job", "a has led job since")
-			want(standby, "free", client.Undeclared, "not declared")
-			must(c.Registry().DeclareScopes(ctx, &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: "free"}}}))
-			want(standby, "free", client.Vacant, "no leader")
-			placement := controlpb.NewLeadershipPlacementServiceClient(c.Operator)
-			must(placement.DrainZone(ctx, &controlpb.DrainZoneRequest{Zone: "z"}))
-			want(standby, "free", client.Cordoned, "its zone is drained")
-			want(standby, "job", client.Led, "has led it")
-			must(placement.CordonProcess(ctx, &controlpb.CordonProcessRequest{MemberId: "a", Process: "first"}))
-			want(leader, "free", client.Cordoned, "this process is cordoned, so")
-			must(c.Registry().Cordon(ctx, &controlpb.CordonRequest{MemberId: "a"}))
-			want(standby, "free", client.Cordoned, "a is cordoned")
-			must(controlpb.NewLeadershipScopeCordonServiceClient(c.Operator).CordonScopes(ctx, &controlpb.CordonScopesRequest{Scopes: []string{"free"}}))
-			want(standby, "free", client.Cordoned, "cordoned the scope")
-			wantBusy("free", "cordoned the scope")
-		})
-	}
+		}
+		want(standby, "job", client.Led, "a, as process 7 on h, has led it since")
+		want(leader, "job", client.Vacant, "just taking over")
+		wantBusy("job", "a has led job since")
+		want(standby, "free", client.Undeclared, "not declared")
+		must(c.Registry().DeclareScopes(ctx, &controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{{Id: "free"}}}))
+		want(standby, "free", client.Vacant, "no leader")
+		placement := controlpb.NewLeadershipPlacementServiceClient(c.Operator)
+		must(placement.DrainZone(ctx, &controlpb.DrainZoneRequest{Zone: "z"}))
+		want(standby, "free", client.Cordoned, "its zone is drained")
+		want(standby, "job", client.Led, "has led it")
+		must(placement.CordonProcess(ctx, &controlpb.CordonProcessRequest{MemberId: "a", Process: "first"}))
+		want(leader, "free", client.Cordoned, "this process is cordoned, so")
+		must(c.Registry().Cordon(ctx, &controlpb.CordonRequest{MemberId: "a"}))
+		want(standby, "free", client.Cordoned, "a is cordoned")
+		must(controlpb.NewLeadershipScopeCordonServiceClient(c.Operator).CordonScopes(ctx, &controlpb.CordonScopesRequest{Scopes: []string{"free"}}))
+		want(standby, "free", client.Cordoned, "cordoned the scope")
+		wantBusy("free", "cordoned the scope")
+	})
 }

@@ -54,7 +54,7 @@ func TestNoWaitReturnsOnADrainedMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		must(cluster.Registry().Cordon(t.Context(), &controlpb.CordonRequest{MemberId: "web", Drain: true}))
-		for name, c := range map[string]*client.Client{"a session": warm, "no session": cluster.Member(o), "old nodes": newCallTap(asRelease06).member(cluster, o)} {
+		for name, c := range map[string]*client.Client{"a session": warm, "no session": cluster.Member(o)} {
 			began := time.Now()
 			if err := call(c, try, noWork); !errors.Is(err, client.ErrBusy) || !strings.Contains(err.Error(), "web is cordoned") || time.Since(began) > time.Second {
 				t.Errorf("with %s, got %v after %v", name, err, time.Since(began))
@@ -65,7 +65,7 @@ func TestNoWaitReturnsOnADrainedMember(t *testing.T) {
 
 func TestAFreeScopeCostsATakeAndAFinish(t *testing.T) {
 	forLocksAndJobs(t, func(t *testing.T, cluster scenario, call func(*client.Client, client.Scope, work) error) {
-		tap, scope := newCallTap(nil), client.Scope{ID: "account"}
+		tap, scope := newCallTap(), client.Scope{ID: "account"}
 		c := tap.member(cluster, client.Options{MemberID: "web"})
 		commands := func() (n int) {
 			<-time.After(time.Second)

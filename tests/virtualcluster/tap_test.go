@@ -3,13 +3,10 @@ package virtualcluster_test
 import (
 	"context"
 	"path"
-	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -24,14 +21,6 @@ type callTap struct {
 	fault func(method string) error
 }
 
-// asRelease06 is the fault of a node that lacks the newer calls.
-func asRelease06(method string) error {
-	if slices.Contains([]string{"SummarizeShards", "DeclareShards", "ExplainWait"}, method) {
-		return status.Error(codes.Unimplemented, "unknown service")
-	}
-	return nil
-}
-
 // reset returns the counts since the last reset, and sets the fault, which may be nil.
 func (p *callTap) reset(fault func(string) error) (calls map[string]int, bytes int) {
 	p.mu.Lock()
@@ -41,8 +30,8 @@ func (p *callTap) reset(fault func(string) error) (calls map[string]int, bytes i
 	return calls, bytes
 }
 
-func newCallTap(fault func(string) error) *callTap {
-	return &callTap{calls: map[string]int{}, fault: fault}
+func newCallTap() *callTap {
+	return &callTap{calls: map[string]int{}}
 }
 
 func (p *callTap) intercept(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) (err error) {
