@@ -57,7 +57,6 @@ func TestRunAtALevelThatIsoLevelDoesNotName(t *testing.T) {
 	}
 }
 
-//nolint:staticcheck // tests the deprecated names
 func TestASchemaOfAnotherName(t *testing.T) {
 	migration, err := sqlfence.Schema("mine").Migration()
 	ok(t, err)
