@@ -129,9 +129,6 @@ func (a *asker) showDeclared(ctx context.Context, answer *controlpb.DeclareScope
 
 // declareWithZones declares the scopes on the command line, and sets the zone preference of those that exist.
 func declareWithZones(ctx context.Context, a *asker, zones *controlpb.ZonePreference) error {
-	if err := checkPlacement(ctx, a); err != nil {
-		return err
-	}
 	there, err := a.current(ctx, "")
 	if err != nil {
 		return err
