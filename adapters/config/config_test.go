@@ -367,3 +367,10 @@ func TestAProblemHidesNoneOfAKeyThatBeginsAlike(t *testing.T) {
 		t.Error(problems)
 	}
 }
+
+func TestAWindowAboveTheShortestOnlyWarns(t *testing.T) {
+	c, problems := load(least + "    leaseDuration: 2500ms\n    registry: {store: redis, redis: {address: \"127.0.0.1:6379\"}}\n")
+	if problems != "" || !strings.Contains(c.Warnings().Error(), "maxElectionWindow: 5s is shorter") {
+		t.Errorf("problems %q, warnings %q", problems, c.Warnings())
+	}
+}

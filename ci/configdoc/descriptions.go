@@ -215,6 +215,4 @@ var descriptions = map[string]description{
 	"gossip.labels":                      {meaning: "The labels that this node announces.", preset: "`mesh.leadership.labels`"},
 	"gossip.minMeshVersion":              {meaning: "Members that announce a lower version are not elected."},
 	"gossip.maxMeshVersion":              {meaning: "Members that announce a higher version are not elected."},
-	"gossip.retransmit":                  {meaning: "Deprecated. Each message is sent `retransmit` × log10(members) times."},
-	"gossip.pushPullInterval":            {meaning: "Deprecated. The time between full state exchanges."},
 }
