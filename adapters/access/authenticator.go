@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust/issuerkeys"
 )
 
@@ -181,7 +181,7 @@ func Anonymous(remote string) Caller {
 // beginning, and a digest by which it still differs from every other.
 func clipName(text string) string {
 	const most = core.MaxActor / 2
-	fit := signing.Printable(text[:min(len(text), most)])
+	fit := printable.Text(text[:min(len(text), most)])
 	if fit == text {
 		return text
 	}

@@ -17,10 +17,10 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/printable"
 )
 
 // selfSigned is a certificate of somebody else's authority, as if it were trusted.
@@ -354,14 +354,14 @@ func TestARefusalFillsNoLog(t *testing.T) {
 	for _, name := range []string{"a\nb", "a?b", "a\tb"} {
 		e := newAuthority(t, testCluster).show(t, transport.Identity{Kind: transport.KindClient, Role: transport.RoleRead, Name: name})
 		got, err := auth.Authenticate(t.Context(), e)
-		if err != nil || len(got.Name) > core.MaxActor || signing.Printable(got.Name) != got.Name {
+		if err != nil || len(got.Name) > core.MaxActor || printable.Text(got.Name) != got.Name {
 			t.Errorf("%q, %v", got.Name, err)
 		}
 		names[got.Name] = true
 	}
 	for _, text := range []string{long, long + "x", strings.Repeat("ü", 300), strings.Repeat("ü", 301)} {
 		name := clipName(text)
-		if len(name) > core.MaxActor-len("subject/") || signing.Printable(name) != name {
+		if len(name) > core.MaxActor-len("subject/") || printable.Text(name) != name {
 			t.Errorf("%q", name)
 		}
 		names[name] = true

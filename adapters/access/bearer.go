@@ -15,8 +15,8 @@ import (
 	"github.com/go-jose/go-jose/v4/json"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust/jwks"
 )
 
@@ -156,7 +156,7 @@ func (r *rules) judge(c *jwt.Claims, want Bearer, maxSubject int) error {
 		return fmt.Errorf("aud: the audience must include %q, but is %q", audience, clip(strings.Join(c.Audience, " ")))
 	case want.Issuer != "" && c.Issuer != want.Issuer:
 		return fmt.Errorf("iss: the issuer is %q, but must be %q", clip(c.Issuer), want.Issuer)
-	case c.Subject == "" || len(c.Subject) > maxSubject || signing.Printable(c.Subject) != c.Subject:
+	case c.Subject == "" || len(c.Subject) > maxSubject || printable.Text(c.Subject) != c.Subject:
 		return fmt.Errorf("sub: must be 1 to %d bytes of printable text", maxSubject)
 	case c.Expiry == nil:
 		return errors.New("exp: is missing; every token must have an expiry time")

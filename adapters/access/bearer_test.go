@@ -20,7 +20,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust/jwks"
 )
 
@@ -435,7 +435,7 @@ func judge(t *testing.T, a *Authenticator, token string) {
 		}
 		return
 	}
-	if c.Name == "" || len(c.Name) > 200 || signing.Printable(c.Name) != c.Name || c.Key == "" {
+	if c.Name == "" || len(c.Name) > 200 || printable.Text(c.Name) != c.Name || c.Key == "" {
 		t.Fatalf("a caller without a decent name: %+v", c)
 	}
 	if !c.Expires.After(start) || c.Role != "" && roleRank[c.Role] == 0 || c.Member == "" && len(c.Grants) > 0 {

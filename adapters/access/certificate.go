@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust/certname"
 )
 
@@ -118,7 +118,7 @@ func (r *rules) named(from string, names []string) identity {
 }
 
 func unusable(err error) error {
-	return refused("a certificate", "a client's or a member's", "%s", signing.Printable(err.Error()[:min(len(err.Error()), 400)]))
+	return refused("a certificate", "a client's or a member's", "%s", printable.Text(err.Error()[:min(len(err.Error()), 400)]))
 }
 
 // MatchOf is what an Entry must have as its Match to mean this certificate alone.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -64,4 +64,4 @@ func plain(err error) error {
 }
 
 // clip keeps what a caller wrote from filling a message or a log.
-func clip(text string) string { return signing.Brief(text) }
+func clip(text string) string { return printable.Brief(text) }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 )
 
 const (
@@ -39,7 +39,7 @@ func (r *rules) identify(id identity, expires time.Time) (*Caller, error) {
 	if isLiteral(id.name) {
 		most = maxLongName
 	}
-	if len(id.name) > most || signing.Printable(id.name) != id.name {
+	if len(id.name) > most || printable.Text(id.name) != id.name {
 		return nil, refused("an unusable name", "a printable name", "the name %q must be at most %d bytes of printable text", clip(id.name), most)
 	}
 	if id.from != "" {

@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 )
 
 // matchesByRegexp states the rule for patterns independently of [Entry.matches].
@@ -88,7 +88,7 @@ func FuzzIssuedIdentity(f *testing.F) {
 		}
 		caller, err := a.Authenticate(t.Context(), evidence)
 		switch {
-		case err != nil && (len(err.Error()) > 1500 || signing.Printable(err.Error()) != err.Error()):
+		case err != nil && (len(err.Error()) > 1500 || printable.Text(err.Error()) != err.Error()):
 			t.Fatalf("the refusal is not one short line: %q", err)
 		case err != nil:
 		case !matchesByRegexp(match, whole, separator), caller.Role != "", core.CheckMemberID("", caller.Member) != nil,

@@ -15,8 +15,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust/jwks"
 )
 
@@ -193,7 +193,7 @@ func FuzzGroups(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload, claim string) {
 		groups, err := groupsOf([]byte(payload), claim)
 		_, typeErr := decodeClaims[claims]([]byte(payload))
-		if text := fmt.Sprint(err, typeErr); err != nil && groups != nil || len(text) > 800 || signing.Printable(text) != text {
+		if text := fmt.Sprint(err, typeErr); err != nil && groups != nil || len(text) > 800 || printable.Text(text) != text {
 			t.Fatalf("got %q and %q", groups, text)
 		}
 	})

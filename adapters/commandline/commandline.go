@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/repeated"
 	"github.com/omnirelay/leadership/internal/base/secret"
 	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/internal/base/suggest"
 	"github.com/omnirelay/leadership/internal/base/switches"
 )
 
@@ -91,20 +92,10 @@ func unknown(cmd *cobra.Command, args []string) error {
 			names = append(names, c.Name())
 		}
 	}
-	if near := Near(args[0], names); len(near) > 0 {
+	if near := suggest.Near(args[0], names); len(near) > 0 {
 		return &UsageError{fmt.Errorf("%s has no command %q; did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))}
 	}
 	return &UsageError{fmt.Errorf("%s has no command %q; its commands are %s", cmd.CommandPath(), args[0], strings.Join(names, ", "))}
-}
-
-// Near are the names that somebody may have meant who typed another: a few letters are wrong, or
-// the end is missing.
-func Near(typed string, names []string) []string {
-	all := &cobra.Command{SuggestionsMinimumDistance: max(2, len(typed)/3)}
-	for _, name := range names {
-		all.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
-	}
-	return all.SuggestionsFor(typed)
 }
 
 // Choice is a flag with a few values, of which the first is the default.

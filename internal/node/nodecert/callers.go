@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/trust"
 )
 
@@ -120,7 +120,7 @@ func firstExpiry(verified [][]*x509.Certificate) Expiry {
 	return leaf
 }
 
-func clip(text string) string { return signing.Printable(text[:min(len(text), maxText)]) }
+func clip(text string) string { return printable.Text(text[:min(len(text), maxText)]) }
 
 // add begins to track a certificate. At the limit, it keeps the half that is due first. mu is held.
 func (cs *Callers) add(key useKey, verified [][]*x509.Certificate) *use {

@@ -16,6 +16,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 )
 
+const day = 24 * time.Hour
+
 // connection has a certificate that is 60 days old.
 func connection(left, caLeft time.Duration) *tls.ConnectionState {
 	cert := func(left time.Duration) *x509.Certificate {

@@ -1,3 +1,4 @@
+// Package nodecert tracks when the certificates of a node and of its callers expire.
 package nodecert
 
 import (
@@ -28,7 +29,7 @@ func LeafExpiry(leaf *x509.Certificate) Expiry {
 // CAExpiry returns the expiry of the CA, root or intermediate, that ends a certificate's chain first. It is unknown if
 // the certificate does not verify now.
 func CAExpiry(pair tls.Certificate, roots *x509.CertPool) Expiry {
-	verified, _ := chains(pair, roots, x509.ExtKeyUsageAny)
+	verified, _ := Chains(pair, roots, x509.ExtKeyUsageAny)
 	return chainExpiry(verified)
 }
 
@@ -50,4 +51,20 @@ func chainExpiry(verified [][]*x509.Certificate) (last Expiry) {
 		}
 	}
 	return last
+}
+
+// ReplaceCA is the remedy for a CA that expires.
+const ReplaceCA = "replace it as docs/operate/security.md describes under Replacing the CA"
+
+// Chains verifies a certificate as the other end of a handshake does.
+func Chains(pair tls.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	intermediates := x509.NewCertPool()
+	for _, der := range pair.Certificate[1:] {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, err
+		}
+		intermediates.AddCert(cert)
+	}
+	return pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 }
