@@ -7,7 +7,7 @@ import (
 )
 
 // HeartbeatHeader is the response header in which a node promises to send data on an event stream at least once in so
-// many milliseconds. Releases before 0.4 do not send it.
+// many milliseconds.
 const HeartbeatHeader = "leadership-heartbeat-ms"
 
 // MinHeartbeat and MaxHeartbeat bound the heartbeat interval of an event stream.

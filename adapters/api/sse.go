@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,8 +45,21 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set(wire.HeartbeatHeader, streams.Milliseconds(s.o.Heartbeat))
 	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
-	who := &streams.Subscriber{Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
-	return s.serveEvents(w, r, who, first, func(items []registry.StreamItem) ([]byte, error) { return encodeSSE(who, items) })
+	who := &streams.Subscriber{API: streams.APISSE, Protocol: r.Proto, Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
+	return s.front.Streams().Admit(r.Context(), who, func(ctx context.Context) error {
+		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
+		if err := s.writeAndFlush(w, first); err != nil || r.Method == http.MethodHead {
+			return err
+		}
+		return s.front.Streams().SendEvents(ctx, who, func(items []registry.StreamItem) error {
+			text, err := encodeSSE(who, items)
+			if err != nil {
+				return err
+			}
+			return s.writeAndFlush(w, text)
+		})
+	})
 }
 
 func resumeFrom(r *request) (*core.Cursor, error) {
@@ -78,23 +90,6 @@ func encodeSSE(r *streams.Subscriber, items []registry.StreamItem) (text []byte,
 		text = fmt.Appendf(text, "event: %s\ndata: %s\n\n", item.Kind, data)
 	}
 	return text, nil
-}
-
-// serveEvents sends an admitted stream of events over HTTP. It ends at an error of encode, after the text that came with it.
-func (s *Server) serveEvents(w http.ResponseWriter, r *request, who *streams.Subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
-	who.API, who.Protocol = streams.APISSE, r.Proto
-	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
-	writeEvents := func(items []registry.StreamItem) error {
-		text, err := encode(items)
-		return cmp.Or(s.writeAndFlush(w, text), err)
-	}
-	return s.front.Streams().Admit(r.Context(), who, func(ctx context.Context) error {
-		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
-		if err := s.writeAndFlush(w, first); err != nil || r.Method == http.MethodHead {
-			return err
-		}
-		return s.front.Streams().SendEvents(ctx, who, writeEvents)
-	})
 }
 
 // writeAndFlush hands text to the reader, who is cut when that takes too long. Between

@@ -62,10 +62,8 @@ func fromJSON(data []byte) (o object, err error) {
 	return o, err
 }
 
+// fromYAML also reads JSON, in which kubectl and client-go send their apply patches.
 func fromYAML(data []byte) (object, error) {
-	if json.Valid(data) {
-		return fromJSON(data)
-	}
 	var root yaml.Node
 	if err := yaml.Unmarshal(data, &root); err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package leaseapi
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -39,19 +38,13 @@ func (n *testNode) fence() (fence uint64) {
 }
 
 func TestAnExpiryLeavesTheLeaseAsItWasWritten(t *testing.T) {
-	for _, version := range []uint32{keepaliveProtocol, registry.ProtocolVersion} {
-		node := newTestNodeAt(t, version)
-		s := New(node)
-		holderAfter(t, s, "holder", http.MethodPut, heldFor60)
-		before := readLease(t, s)
-		node.expire()
-		after := readLease(t, s)
-		if version == keepaliveProtocol { // it gives a new version, and forgets the fence
-			before.Metadata = after.Metadata
-		}
-		if !bytes.Equal(encode(before), encode(after)) {
-			t.Errorf("protocol %d: the expiry turned\n%s into\n%s", version, encode(before), encode(after))
-		}
+	node := newTestNode(t)
+	s := New(node)
+	holderAfter(t, s, "holder", http.MethodPut, heldFor60)
+	before := readLease(t, s)
+	node.expire()
+	if after := readLease(t, s); !bytes.Equal(encode(before), encode(after)) {
+		t.Errorf("the expiry turned\n%s into\n%s", encode(before), encode(after))
 	}
 }
 
@@ -153,23 +146,12 @@ func TestARenewalBehindTheExpiryTakesTheLeaseAgain(t *testing.T) {
 	}
 }
 
-// deafNode acknowledges no keepalive.
-type deafNode struct{ *testNode }
-
-func (deafNode) KeepAlive(context.Context, core.SessionID, uint64) error {
-	return errors.New("connection lost")
-}
-
-// Under protocol 4 a renewal needs its keepalive, so it must not be shown without one.
-func TestARenewalIsShownOnlyIfItCounts(t *testing.T) {
-	for version, counts := range map[uint32]bool{keepaliveProtocol: false, registry.ProtocolVersion: true} {
-		node := newTestNodeAt(t, version)
-		holderAfter(t, New(node), "holder", http.MethodPut, heldFor60)
-		s := New(deafNode{node})
-		_, err := s.Answer(request(t.Context(), "holder", http.MethodPatch, "fieldManager=a", typeMergePatch), []byte(renewal))
-		if shown := bytes.Contains(encode(readLease(t, s)), []byte(laterTime)); (err == nil) != counts || shown != counts {
-			t.Errorf("protocol %d: the renewal is shown: %t, and answered with %v", version, shown, err)
-		}
+func TestARenewalIsShown(t *testing.T) {
+	s := New(newTestNode(t))
+	holderAfter(t, s, "holder", http.MethodPut, heldFor60)
+	_, err := s.Answer(request(t.Context(), "holder", http.MethodPatch, "fieldManager=a", typeMergePatch), []byte(renewal))
+	if shown := encode(readLease(t, s)); err != nil || !bytes.Contains(shown, []byte(laterTime)) {
+		t.Errorf("the renewal is answered with %v, and the Lease is %s", err, shown)
 	}
 }
 

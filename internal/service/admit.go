@@ -85,8 +85,7 @@ func (s *Server) mayOpen(c access.Caller, o *logpb.OpenSession) error {
 }
 
 // room refuses a session beyond the member's limit, unless the request is a retry of one that succeeded.
-// The registry makes the final decision. This early check saves a log write, and is the only check while
-// the cluster has nodes of an older release. c has the caller's request id, without prefix.
+// The registry makes the final decision. This early check saves a log write. c has the caller's request id, without prefix.
 func (s *Server) room(caller access.Caller, c *logpb.Command) error {
 	open := c.GetOpenSession()
 	var live int

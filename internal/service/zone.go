@@ -27,8 +27,7 @@ func (s *Server) UndrainZone(ctx context.Context, r *controlpb.UndrainZoneReques
 	return &controlpb.UndrainZoneResponse{Revision: result.GetRevision()}, err
 }
 
-// ListZones returns the zones that have a live process or are drained. It fails until the cluster supports zones, so
-// that clients can find out whether every node would understand a zone preference.
+// ListZones returns the zones that have a live process or are drained.
 func (s *Server) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (*controlpb.ListZonesResponse, error) {
 	key := cmp.Or(r.GetLabel(), wire.ZoneLabel)
 	if err := core.CheckLabels("label", map[string]string{key: ""}); err != nil {
@@ -40,12 +39,10 @@ func (s *Server) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (
 	answer := &controlpb.ListZonesResponse{}
 	var sessions []registry.SessionStatus
 	var cordons []*logpb.GroupCordon
-	var unsupported error
 	err := s.read(func(g *registry.Registry, _ replica.Status) {
-		unsupported = g.Gate(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{Label: key}}})
 		answer.Revision, sessions, cordons = g.Revision(), g.Sessions(), g.GroupCordons()
 	})
-	if err := cmp.Or(err, unsupported); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	answer.Zones = zonesOf(sessions, cordons, key)

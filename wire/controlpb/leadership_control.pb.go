@@ -182,7 +182,7 @@ type LeadershipSubscribeRequest struct {
 	IncludeRenewals bool `protobuf:"varint,4,opt,name=include_renewals,json=includeRenewals,proto3" json:"include_renewals,omitempty"`
 	// If not 0, the node sends a message at least this often, so that the caller can detect a stream that no longer
 	// delivers data. A quiet stream carries OBSERVED events with the reason heartbeat and no cursor. The range is 100 to
-	// 300000. The node confirms the value in the response header leadership-heartbeat-ms; releases before 0.4 ignore it.
+	// 300000. The node confirms the value in the response header leadership-heartbeat-ms.
 	HeartbeatMs   uint32 `protobuf:"varint,5,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -48,14 +48,14 @@ type BeginRunRequest struct {
 	// Names a series of calendar periods, such as "1mo Europe/Berlin", in at most 64 bytes. The key must then be the start
 	// of a period in RFC 3339 format. Different schedules share no keys.
 	Schedule string `protobuf:"bytes,9,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	// How many runs of the key may begin, among all members. 0 means no limit. A limit needs protocol 5.
+	// How many runs of the key may begin, among all members. 0 means no limit.
 	MaxAttempts uint32 `protobuf:"varint,10,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
 	// How long the member lets the run take. The cluster does not enforce it, but reports a longer run as hung.
 	MaxRunTime *durationpb.Duration `protobuf:"bytes,11,opt,name=max_run_time,json=maxRunTime,proto3" json:"max_run_time,omitempty"`
 	// The revision of the caller's latest AwaitKey response, or 0.
 	Since uint64 `protobuf:"varint,12,opt,name=since,proto3" json:"since,omitempty"`
 	// How long the job may go without a success before it is overdue, at least 1 s. If absent, that is one and a half
-	// periods. It is ignored before protocol 6.
+	// periods.
 	OverdueAfter  *durationpb.Duration `protobuf:"bytes,13,opt,name=overdue_after,json=overdueAfter,proto3" json:"overdue_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -192,9 +192,9 @@ type BeginRunResponse struct {
 	Completed bool `protobuf:"varint,2,opt,name=completed,proto3" json:"completed,omitempty"`
 	// One of due, completed, superseded, exhausted or uncertain; see AwaitKeyResponse.verdict.
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// How many runs of the key have begun, counting this one. It is 0 before protocol 5.
+	// How many runs of the key have begun, counting this one.
 	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	// True if the registry runs protocol 6, and so records overdue_after and the trace of each run.
+	// Always true: the registry records overdue_after and the trace of each run.
 	Traced        bool `protobuf:"varint,5,opt,name=traced,proto3" json:"traced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1261,9 +1261,9 @@ type JobRun struct {
 	Error string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	// The schedule whose period the key names. Empty for a named key.
 	Schedule string `protobuf:"bytes,8,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	// The name of the process that ran it. Empty before protocol 6.
+	// The name of the process that ran it. Empty for a run that was recorded before protocol 6.
 	Process string `protobuf:"bytes,9,opt,name=process,proto3" json:"process,omitempty"`
-	// 1 for the first run of the key, then 2, and so on. It is 0 before protocol 6.
+	// 1 for the first run of the key, then 2, and so on. It is 0 for a run that was recorded before protocol 6.
 	Attempt       uint32 `protobuf:"varint,10,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -184,7 +184,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipJobKeyService waits for and edits single keys of jobs. It needs protocol 5. AwaitKey requires the role
+// LeadershipJobKeyService waits for and edits single keys of jobs. AwaitKey requires the role
 // mesh.read, and the other calls require mesh.operate.
 type LeadershipJobKeyServiceClient interface {
 	// AwaitKey says whether a key still has to run, and can wait until it no longer does. The answer includes every
@@ -239,7 +239,7 @@ func (c *leadershipJobKeyServiceClient) ForgetKey(ctx context.Context, in *Forge
 // All implementations must embed UnimplementedLeadershipJobKeyServiceServer
 // for forward compatibility.
 //
-// LeadershipJobKeyService waits for and edits single keys of jobs. It needs protocol 5. AwaitKey requires the role
+// LeadershipJobKeyService waits for and edits single keys of jobs. AwaitKey requires the role
 // mesh.read, and the other calls require mesh.operate.
 type LeadershipJobKeyServiceServer interface {
 	// AwaitKey says whether a key still has to run, and can wait until it no longer does. The answer includes every

@@ -203,8 +203,7 @@ type OpenSessionRequest struct {
 	// The host:port at which this process accepts calls, if any. It is published in the tokens of the session.
 	Address string `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`
 	// The name of this process, which should be unique within the member: up to 128 letters, digits, dots, underscores
-	// or hyphens. If it is empty, the cluster derives a name. Releases before 0.4 ignore it over gRPC and refuse it over
-	// HTTP.
+	// or hyphens. If it is empty, the cluster derives a name.
 	Process       string `protobuf:"bytes,13,opt,name=process,proto3" json:"process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -345,9 +344,9 @@ type OpenSessionResponse struct {
 	// How often the member should send a keepalive.
 	KeepaliveInterval *durationpb.Duration `protobuf:"bytes,5,opt,name=keepalive_interval,json=keepaliveInterval,proto3" json:"keepalive_interval,omitempty"`
 	// The shortest TTL with which a healthy leader keeps its lease when any one node is lost. It is an estimate from the
-	// node's settings and the round-trip time between the nodes. It is absent if unknown, and before release 0.4.
+	// node's settings and the round-trip time between the nodes. It is absent if unknown.
 	SafeTtl *durationpb.Duration `protobuf:"bytes,6,opt,name=safe_ttl,json=safeTtl,proto3" json:"safe_ttl,omitempty"`
-	// The member of the session. It is empty before release 0.6.
+	// The member of the session.
 	MemberId      string `protobuf:"bytes,7,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -454,11 +453,6 @@ type KeepAliveRequest struct {
 	// Set this to true if the member understands SessionView.after, position and more. Otherwise the node sends complete
 	// views until it sees the member return a position.
 	IncrementalViews bool `protobuf:"varint,7,opt,name=incremental_views,json=incrementalViews,proto3" json:"incremental_views,omitempty"`
-	// Deprecated: use view_position. The revision of the last view that the member applied. A member that sets it gets
-	// complete views.
-	//
-	// Deprecated: Marked as deprecated in leadership_member.proto.
-	ViewRevision uint64 `protobuf:"varint,8,opt,name=view_revision,json=viewRevision,proto3" json:"view_revision,omitempty"`
 	// Optional. The highest fencing token that the member itself has led under, in any session. A token that the registry
 	// never issued for that scope shows that the log was rolled back.
 	Led           []*Claim `protobuf:"bytes,9,rep,name=led,proto3" json:"led,omitempty"`
@@ -543,14 +537,6 @@ func (x *KeepAliveRequest) GetIncrementalViews() bool {
 		return x.IncrementalViews
 	}
 	return false
-}
-
-// Deprecated: Marked as deprecated in leadership_member.proto.
-func (x *KeepAliveRequest) GetViewRevision() uint64 {
-	if x != nil {
-		return x.ViewRevision
-	}
-	return 0
 }
 
 func (x *KeepAliveRequest) GetLed() []*Claim {
@@ -840,11 +826,9 @@ type StandRequest struct {
 	// last applied one. 0 disables this check.
 	Number uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
 	// If true, the member reports each selected shard that it has opened, and only that earns it more; see Grant.opening.
-	// It is ignored before protocol 8, and releases before 0.7 refuse it over HTTP.
 	ReportsOpen bool `protobuf:"varint,8,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
 	// True if the scope is a lock, which needs a leader only while somebody wants it. Unless it is declared, it then stops alerting
-	// an hour after its holder has died. The selector must have an id. It is ignored before protocol 10, and releases before 0.9
-	// refuse it over HTTP.
+	// an hour after its holder has died. The selector must have an id.
 	AsLock        bool `protobuf:"varint,9,opt,name=as_lock,json=asLock,proto3" json:"as_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1003,7 +987,7 @@ type WithdrawRequest struct {
 	// Orders this request. See StandRequest.number.
 	Number uint64 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`
 	// If true, the session is asked to hand over each selected scope that it leads: as soon as a successor has prepared, or
-	// at once if there is none. It is ignored before protocol 7, and releases before 0.6 refuse it over HTTP.
+	// at once if there is none.
 	Drain         bool `protobuf:"varint,7,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1160,26 +1144,18 @@ type ResignRequest struct {
 	Rests []string `protobuf:"bytes,6,rep,name=rests,proto3" json:"rests,omitempty"`
 	// Scopes that the member can lead again, or has finished preparing for, at most 200.
 	Ready []string `protobuf:"bytes,7,rep,name=ready,proto3" json:"ready,omitempty"`
-	// Deprecated: use given_up. A single scope to release.
-	//
-	// Deprecated: Marked as deprecated in leadership_member.proto.
-	Scope string `protobuf:"bytes,8,opt,name=scope,proto3" json:"scope,omitempty"`
-	// Deprecated: use given_up. The fencing token that belongs to scope.
-	//
-	// Deprecated: Marked as deprecated in leadership_member.proto.
-	FenceToken uint64 `protobuf:"varint,9,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	// The results of runs that began with BeginRun, at most 200 together with given_up. Each scope is released in the log
 	// entry that records its result. If the leadership has ended already, any live session of the same member can still
 	// report the result until another run begins. The call fails with not-leader if a result was not recorded.
 	Finished []*RunOutcome `protobuf:"bytes,10,rep,name=finished,proto3" json:"finished,omitempty"`
 	// Shards that the member now serves and keeps, at most 200. List only those whose grants have opening set.
 	Opened []*Claim `protobuf:"bytes,11,rep,name=opened,proto3" json:"opened,omitempty"`
-	// True if the member stopped the work for given_up and finished because its lease was not renewed in time. From protocol 9 on,
-	// these leaderships end as EXPIRED with the reason lease-lapsed. Over HTTP, nodes before 0.8 refuse this field.
+	// True if the member stopped the work for given_up and finished because its lease was not renewed in time.
+	// These leaderships end as EXPIRED with the reason lease-lapsed.
 	Lapsed bool `protobuf:"varint,12,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
 	// The fencing tokens in given_up under which a service's work has failed without having been asked to stop, at most 200. These
 	// scopes do not become idle, so they alert until they are led or retired. Other tokens, and those of jobs and of candidacies
-	// with as_lock, are ignored. The field is ignored before protocol 10, and releases before 0.9 refuse it over HTTP.
+	// with as_lock, are ignored.
 	Failed        []uint64 `protobuf:"varint,13,rep,packed,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1264,22 +1240,6 @@ func (x *ResignRequest) GetReady() []string {
 	return nil
 }
 
-// Deprecated: Marked as deprecated in leadership_member.proto.
-func (x *ResignRequest) GetScope() string {
-	if x != nil {
-		return x.Scope
-	}
-	return ""
-}
-
-// Deprecated: Marked as deprecated in leadership_member.proto.
-func (x *ResignRequest) GetFenceToken() uint64 {
-	if x != nil {
-		return x.FenceToken
-	}
-	return 0
-}
-
 func (x *ResignRequest) GetFinished() []*RunOutcome {
 	if x != nil {
 		return x.Finished
@@ -1319,8 +1279,8 @@ type RunOutcome struct {
 	Succeeded bool `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// Describes a failure for operators: at most 128 bytes of text without control characters.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// True if the caller has not started the work, and never will under this fencing token. From protocol 8 on, the run then does
-	// not count as an attempt. Over HTTP, nodes before 0.7 refuse this field.
+	// True if the caller has not started the work, and never will under this fencing token. The run then does
+	// not count as an attempt.
 	Unstarted     bool `protobuf:"varint,5,opt,name=unstarted,proto3" json:"unstarted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2185,7 +2145,7 @@ type Welcome struct {
 	// The shortest TTL, in milliseconds, with which a healthy leader keeps its lease when any one node is lost. It is an
 	// estimate from the node's settings and the round-trip time between the nodes. 0: unknown.
 	SafeTtlMs uint32 `protobuf:"varint,6,opt,name=safe_ttl_ms,json=safeTtlMs,proto3" json:"safe_ttl_ms,omitempty"`
-	// The member that the caller's credential acts as. It is empty before release 0.6.
+	// The member that the caller's credential acts as.
 	MemberId      string `protobuf:"bytes,7,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2534,7 +2494,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05lease\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x12H\n" +
 	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\x124\n" +
 	"\bsafe_ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asafeTtl\x12\x1b\n" +
-	"\tmember_id\x18\a \x01(\tR\bmemberId\"\xfb\x02\n" +
+	"\tmember_id\x18\a \x01(\tR\bmemberId\"\xe7\x02\n" +
 	"\x10KeepAliveRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
@@ -2542,9 +2502,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\rview_position\x18\x04 \x01(\x04R\fviewPosition\x128\n" +
 	"\x06claims\x18\x05 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06claims\x124\n" +
 	"\x04seen\x18\x06 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x04seen\x12+\n" +
-	"\x11incremental_views\x18\a \x01(\bR\x10incrementalViews\x12'\n" +
-	"\rview_revision\x18\b \x01(\x04B\x02\x18\x01R\fviewRevision\x122\n" +
-	"\x03led\x18\t \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x03led\">\n" +
+	"\x11incremental_views\x18\a \x01(\bR\x10incrementalViews\x122\n" +
+	"\x03led\x18\t \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x03ledJ\x04\b\b\x10\tR\rview_revision\">\n" +
 	"\x05Claim\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
 	"\vfence_token\x18\x02 \x01(\x04R\n" +
@@ -2588,7 +2547,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05drain\x18\a \x01(\bR\x05drain\"J\n" +
 	"\x10WithdrawResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1a\n" +
-	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xd8\x03\n" +
+	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xb9\x03\n" +
 	"\rResignRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2597,15 +2556,13 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\x04R\asession\x12;\n" +
 	"\bgiven_up\x18\x05 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\agivenUp\x12\x14\n" +
 	"\x05rests\x18\x06 \x03(\tR\x05rests\x12\x14\n" +
-	"\x05ready\x18\a \x03(\tR\x05ready\x12\x18\n" +
-	"\x05scope\x18\b \x01(\tB\x02\x18\x01R\x05scope\x12#\n" +
-	"\vfence_token\x18\t \x01(\x04B\x02\x18\x01R\n" +
-	"fenceToken\x12A\n" +
+	"\x05ready\x18\a \x03(\tR\x05ready\x12A\n" +
 	"\bfinished\x18\n" +
 	" \x03(\v2%.omnirelay.mesh.control.v1.RunOutcomeR\bfinished\x128\n" +
 	"\x06opened\x18\v \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06opened\x12\x16\n" +
 	"\x06lapsed\x18\f \x01(\bR\x06lapsed\x12\x16\n" +
-	"\x06failed\x18\r \x03(\x04R\x06failed\"\x95\x01\n" +
+	"\x06failed\x18\r \x03(\x04R\x06failedJ\x04\b\b\x10\tJ\x04\b\t\x10\n" +
+	"R\x05scopeR\vfence_token\"\x95\x01\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +

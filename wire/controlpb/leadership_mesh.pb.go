@@ -122,7 +122,7 @@ type ReadStatusResponse struct {
 	DrainedZones []*Zone `protobuf:"bytes,25,rep,name=drained_zones,json=drainedZones,proto3" json:"drained_zones,omitempty"`
 	// The names of removed nodes, which cannot be used again.
 	Removed []string `protobuf:"bytes,26,rep,name=removed,proto3" json:"removed,omitempty"`
-	// The load of this node. Absent before 0.7, and in direct mode.
+	// The load of this node. Absent in direct mode.
 	Load *NodeLoad `protobuf:"bytes,50,opt,name=load,proto3" json:"load,omitempty"`
 	// The number of cordoned scopes.
 	ScopeCordonCount uint32 `protobuf:"varint,27,opt,name=scope_cordon_count,json=scopeCordonCount,proto3" json:"scope_cordon_count,omitempty"`
@@ -132,22 +132,22 @@ type ReadStatusResponse struct {
 	ReachedLimits []*ReachedLimit `protobuf:"bytes,29,rep,name=reached_limits,json=reachedLimits,proto3" json:"reached_limits,omitempty"`
 	// Where this node does not enforce what its files say.
 	TrustProblems []*TrustProblem `protobuf:"bytes,30,rep,name=trust_problems,json=trustProblems,proto3" json:"trust_problems,omitempty"`
-	// Up to 100 sets of shards, with the most vacant, queued, stalled or failing shards first. Empty before 0.8.
+	// Up to 100 sets of shards, with the most vacant, queued, stalled or failing shards first.
 	Sets []*SetStatus `protobuf:"bytes,51,rep,name=sets,proto3" json:"sets,omitempty"`
 	// The number of sets.
 	SetCount uint32 `protobuf:"varint,52,opt,name=set_count,json=setCount,proto3" json:"set_count,omitempty"`
-	// The first 20 vacancies outside sets, beginning with global-control. Empty before 0.8.
+	// The first 20 vacancies outside sets, beginning with global-control.
 	OtherVacancies []*Scope `protobuf:"bytes,53,rep,name=other_vacancies,json=otherVacancies,proto3" json:"other_vacancies,omitempty"`
 	// The number of processes that keep failing at shards, and have no stalled shard.
 	FailingWorkerCount uint32 `protobuf:"varint,54,opt,name=failing_worker_count,json=failingWorkerCount,proto3" json:"failing_worker_count,omitempty"`
 	// The scopes outside the listed sets that are not served although leaders have tried.
 	OtherFailing *FailingScopes `protobuf:"bytes,55,opt,name=other_failing,json=otherFailing,proto3" json:"other_failing,omitempty"`
 	// Up to 20 certificates that should have been renewed, with the earliest expiry first: those of this node, its CA and
-	// its callers. Empty before 0.9, and in direct mode.
+	// its callers. Empty in direct mode.
 	ExpiringCertificates []*ExpiringCertificate `protobuf:"bytes,70,rep,name=expiring_certificates,json=expiringCertificates,proto3" json:"expiring_certificates,omitempty"`
 	// The number of such certificates.
 	ExpiringCertificateCount uint32 `protobuf:"varint,71,opt,name=expiring_certificate_count,json=expiringCertificateCount,proto3" json:"expiring_certificate_count,omitempty"`
-	// What this node knows from watching the registry and its machine over time. Empty before 1.0.
+	// What this node knows from watching the registry and its machine over time.
 	Findings      []*Finding `protobuf:"bytes,72,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1838,8 +1838,8 @@ type Node struct {
 	Match *uint64 `protobuf:"varint,8,opt,name=match,proto3,oneof" json:"match,omitempty"`
 	// True if the node answered the registrar recently. Absent if the answering node does not know.
 	Reachable *bool `protobuf:"varint,9,opt,name=reachable,proto3,oneof" json:"reachable,omitempty"`
-	// The machine that the node runs on, from its environment variable LEADERD_MACHINE. Empty if that is not set, if the node is
-	// down, and before 1.0. Only ReadStatus reports it.
+	// The machine that the node runs on, from its environment variable LEADERD_MACHINE. Empty if that is not set, or if the node is
+	// down. Only ReadStatus reports it.
 	Machine       string `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

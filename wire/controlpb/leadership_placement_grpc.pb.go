@@ -38,7 +38,7 @@ const (
 //
 // LeadershipPlacementService places scopes on processes and zones, and explains elections. Reads require the role
 // mesh.read, which every member has. Assign requires mesh.member and a grant. The other changes require mesh.operate.
-// Changes and ListZones need protocol 5. Lists are paged like those of LeadershipRegistryService.
+// Lists are paged like those of LeadershipRegistryService.
 type LeadershipPlacementServiceClient interface {
 	// Assign lets the leader of one scope, the coordinator, place other scopes. The caller's member must lead
 	// coordinator_scope under fence_token, and its grant for that scope must list the placed scopes in assigns. Either all
@@ -169,7 +169,7 @@ func (c *leadershipPlacementServiceClient) ExplainScope(ctx context.Context, in 
 //
 // LeadershipPlacementService places scopes on processes and zones, and explains elections. Reads require the role
 // mesh.read, which every member has. Assign requires mesh.member and a grant. The other changes require mesh.operate.
-// Changes and ListZones need protocol 5. Lists are paged like those of LeadershipRegistryService.
+// Lists are paged like those of LeadershipRegistryService.
 type LeadershipPlacementServiceServer interface {
 	// Assign lets the leader of one scope, the coordinator, place other scopes. The caller's member must lead
 	// coordinator_scope under fence_token, and its grant for that scope must list the placed scopes in assigns. Either all
@@ -474,7 +474,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LeadershipScopeCordonService keeps single scopes without a leader. Listing requires the role mesh.read. Changes require
-// mesh.operate, and need protocol 6.
+// mesh.operate.
 type LeadershipScopeCordonServiceClient interface {
 	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
 	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired.
@@ -528,7 +528,7 @@ func (c *leadershipScopeCordonServiceClient) ListScopeCordons(ctx context.Contex
 // for forward compatibility.
 //
 // LeadershipScopeCordonService keeps single scopes without a leader. Listing requires the role mesh.read. Changes require
-// mesh.operate, and need protocol 6.
+// mesh.operate.
 type LeadershipScopeCordonServiceServer interface {
 	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
 	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired.

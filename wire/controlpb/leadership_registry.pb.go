@@ -413,7 +413,7 @@ type Scope struct {
 	Opening bool `protobuf:"varint,16,opt,name=opening,proto3" json:"opening,omitempty"`
 	// The live process to which the shard should return. Empty if there is none, or if it leads the shard.
 	FormerOwner string `protobuf:"bytes,17,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
-	// How many leaders in a row have crashed or failed to open the scope, while it counts as failing. Otherwise 0, as before protocol 10.
+	// How many leaders in a row have crashed or failed to open the scope, while it counts as failing. Otherwise 0.
 	FailedAttempts uint32 `protobuf:"varint,18,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
 	// When the scope was last served, or first needed. Absent if failed_attempts is 0.
 	FailingSince  *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
@@ -1722,9 +1722,9 @@ type AuditRecord struct {
 	CoordinatorScope string `protobuf:"bytes,23,opt,name=coordinator_scope,json=coordinatorScope,proto3" json:"coordinator_scope,omitempty"`
 	// The fencing token under which that coordinator made the assignment, or 0.
 	CoordinatorFence uint64 `protobuf:"varint,24,opt,name=coordinator_fence,json=coordinatorFence,proto3" json:"coordinator_fence,omitempty"`
-	// For ELECTED, a fixed string that says why the candidate won. Empty before protocol 5.
+	// For ELECTED, a fixed string that says why the candidate won. Empty in a record from before protocol 5.
 	WonBy string `protobuf:"bytes,25,opt,name=won_by,json=wonBy,proto3" json:"won_by,omitempty"`
-	// The run of a job that the record ends, if any. It is read from the subject. Absent before protocol 6.
+	// The run of a job that the record ends, if any. It is read from the subject. Absent in a record from before protocol 6.
 	Run           *JobRun `protobuf:"bytes,31,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1958,7 +1958,7 @@ type ScopeSpec struct {
 	// When an unresponsive leader is replaced.
 	Failover Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
 	// The zones in which the scope should be led. If it is absent, an existing scope keeps its preference, and an empty
-	// message removes that preference. It needs protocol 5, and releases before 0.4 ignore it over gRPC.
+	// message removes that preference.
 	Zones         *ZonePreference `protobuf:"bytes,6,opt,name=zones,proto3" json:"zones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2326,7 +2326,7 @@ type TransferRequest struct {
 	// loses the scope at the latest when its session expires. Zero means immediately. If absent, there is no deadline.
 	Within *durationpb.Duration `protobuf:"bytes,8,opt,name=within,proto3" json:"within,omitempty"`
 	// The process of the requested successor. With it, to_member may be empty if exactly one member has a live process of
-	// that name. Releases before 0.4 ignore it over gRPC.
+	// that name.
 	ToProcess     string `protobuf:"bytes,9,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

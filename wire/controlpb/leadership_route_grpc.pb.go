@@ -29,7 +29,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LeadershipRouteService sends the latest leaders instead of every event. It requires the role mesh.read or mesh.member.
-// Nodes before 0.7 answer with UNIMPLEMENTED; use Subscribe there.
 type LeadershipRouteServiceClient interface {
 	// FollowRoutes sends a snapshot and then updates. An update has one route for each scope that has changed, however often, so a
 	// slow reader gets less. A message arrives at least twice a second. The stream counts as an event stream, and ends with
@@ -63,7 +62,6 @@ type LeadershipRouteService_FollowRoutesClient = grpc.BidiStreamingClient[Follow
 // for forward compatibility.
 //
 // LeadershipRouteService sends the latest leaders instead of every event. It requires the role mesh.read or mesh.member.
-// Nodes before 0.7 answer with UNIMPLEMENTED; use Subscribe there.
 type LeadershipRouteServiceServer interface {
 	// FollowRoutes sends a snapshot and then updates. An update has one route for each scope that has changed, however often, so a
 	// slow reader gets less. A message arrives at least twice a second. The stream counts as an event stream, and ends with

@@ -70,7 +70,7 @@ type TakeRunRequest struct {
 	// watch, for this long or its maxElectionWindow, whichever is less.
 	Wait *durationpb.Duration `protobuf:"bytes,18,opt,name=wait,proto3" json:"wait,omitempty"`
 	// True if a run on a cluster may use one of sessions too. The session of a response then never campaigns, and may come with
-	// any value of next. Over HTTP, nodes before 0.7 refuse this field and the next.
+	// any value of next.
 	ShareSession bool `protobuf:"varint,19,opt,name=share_session,json=shareSession,proto3" json:"share_session,omitempty"`
 	// True to take the scope without a key, and to record nothing. It needs share_session. A lock waits as a candidate.
 	// It does not imply stand.as_lock.

@@ -28,8 +28,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipRunService decides when the caller of a job runs it, with which lease, and how it waits. It needs protocol 5,
-// a node of release 0.6 and the role mesh.member.
+// LeadershipRunService decides when the caller of a job runs it, with which lease, and how it waits. It requires the
+// role mesh.member.
 type LeadershipRunServiceClient interface {
 	// TakeRun opens a session if necessary, has it elected and begins a run, or says what to do instead. Report the result
 	// of the run in ResignRequest.finished.
@@ -58,8 +58,8 @@ func (c *leadershipRunServiceClient) TakeRun(ctx context.Context, in *TakeRunReq
 // All implementations must embed UnimplementedLeadershipRunServiceServer
 // for forward compatibility.
 //
-// LeadershipRunService decides when the caller of a job runs it, with which lease, and how it waits. It needs protocol 5,
-// a node of release 0.6 and the role mesh.member.
+// LeadershipRunService decides when the caller of a job runs it, with which lease, and how it waits. It requires the
+// role mesh.member.
 type LeadershipRunServiceServer interface {
 	// TakeRun opens a session if necessary, has it elected and begins a run, or says what to do instead. Report the result
 	// of the run in ResignRequest.finished.

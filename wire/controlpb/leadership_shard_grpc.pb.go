@@ -30,7 +30,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LeadershipShardService treats the scopes shard/NAME/0000, shard/NAME/0001 and so on as one set.
-// Nodes before 0.7 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipShardServiceClient interface {
 	// SummarizeShards says which shards of a set are declared. The read is linearizable.
 	SummarizeShards(ctx context.Context, in *SummarizeShardsRequest, opts ...grpc.CallOption) (*SummarizeShardsResponse, error)
@@ -73,7 +72,6 @@ func (c *leadershipShardServiceClient) DeclareShards(ctx context.Context, in *De
 // for forward compatibility.
 //
 // LeadershipShardService treats the scopes shard/NAME/0000, shard/NAME/0001 and so on as one set.
-// Nodes before 0.7 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipShardServiceServer interface {
 	// SummarizeShards says which shards of a set are declared. The read is linearizable.
 	SummarizeShards(context.Context, *SummarizeShardsRequest) (*SummarizeShardsResponse, error)

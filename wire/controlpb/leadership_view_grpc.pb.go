@@ -29,7 +29,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LeadershipViewService lets a member wait for changes of what its session leads. It requires the role mesh.member.
-// Nodes before 0.4 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipViewServiceClient interface {
 	// AwaitView returns the view of a session as soon as it has changed. It does not renew the session. It fails with
 	// session-ended when the session ends, and with unavailable when the node shuts down or may be stale. A waiting call
@@ -60,7 +59,6 @@ func (c *leadershipViewServiceClient) AwaitView(ctx context.Context, in *AwaitVi
 // for forward compatibility.
 //
 // LeadershipViewService lets a member wait for changes of what its session leads. It requires the role mesh.member.
-// Nodes before 0.4 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipViewServiceServer interface {
 	// AwaitView returns the view of a session as soon as it has changed. It does not renew the session. It fails with
 	// session-ended when the session ends, and with unavailable when the node shuts down or may be stale. A waiting call

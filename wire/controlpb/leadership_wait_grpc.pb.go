@@ -29,7 +29,6 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LeadershipWaitService explains waits. Every role may call it.
-// Nodes before 0.7 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipWaitServiceClient interface {
 	// ExplainWait says what keeps a session from leading a scope. Its cost does not depend on the number of sessions or scopes.
 	ExplainWait(ctx context.Context, in *ExplainWaitRequest, opts ...grpc.CallOption) (*ExplainWaitResponse, error)
@@ -58,7 +57,6 @@ func (c *leadershipWaitServiceClient) ExplainWait(ctx context.Context, in *Expla
 // for forward compatibility.
 //
 // LeadershipWaitService explains waits. Every role may call it.
-// Nodes before 0.7 answer with UNIMPLEMENTED, or over HTTP with 404 and the field "path".
 type LeadershipWaitServiceServer interface {
 	// ExplainWait says what keeps a session from leading a scope. Its cost does not depend on the number of sessions or scopes.
 	ExplainWait(context.Context, *ExplainWaitRequest) (*ExplainWaitResponse, error)

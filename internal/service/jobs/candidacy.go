@@ -11,7 +11,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// takeByCandidacy serves a caller that watches on a cluster, and one of release 0.6, which gets a session that campaigns.
+// takeByCandidacy serves a caller that watches on a cluster, and one without share_session, which gets a session that campaigns.
 func (s *Server) takeByCandidacy(ctx context.Context, caller access.Caller, r *controlpb.TakeRunRequest) (*controlpb.TakeRunResponse, error) {
 	question := &controlpb.AwaitKeyRequest{
 		Scope: r.GetScope(), Key: r.GetKey(), Period: r.GetPeriod(), Schedule: r.GetSchedule(), MaxAttempts: r.GetMaxAttempts(), Since: r.GetSince(),

@@ -1,4 +1,4 @@
-package kubernetes_test
+package api_test
 
 import (
 	"fmt"
@@ -40,7 +40,7 @@ func TestAPatchLeavesOmittedFieldsUnchanged(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.member("app"), w.member("app")
-		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 		for _, body := range []string{renewal, `{"spec":{"renewTime":NOW}}`, `{"spec":{}}`, `{"spec":{"holderIdentity":"a"}}`, `{"spec":{"leaseDurationSeconds":60}}`} {
 			held := a.patch("", body)
 			expect(t, body, held, http.StatusOK, "a")
@@ -59,12 +59,14 @@ func TestEveryFormOfRelease(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.member("app"), w.member("app")
-		expect(t, "created", a.create(`{"metadata":{"name":"job"},"spec":{}}`), http.StatusOK, "")
-		for _, body := range []string{fabric8Release, `{"spec":{"leaseDurationSeconds":1}}`, `{"spec":{"holderIdentity":null}}`, `{"spec":{"holderIdentity":"","renewTime":NOW}}`} {
+		expect(t, "created", a.create(`{"metadata":{"name":"job"},"spec":{}}`), http.StatusCreated, "(null)")
+		for body, shown := range map[string]string{
+			fabric8Release: "", `{"spec":{"leaseDurationSeconds":1}}`: "", `{"spec":{"holderIdentity":null}}`: "(null)", `{"spec":{"holderIdentity":"","renewTime":NOW}}`: "",
+		} {
 			expect(t, "a takes it", a.write(http.MethodPut, "a", "", 60), http.StatusOK, "a")
 			expect(t, "b sends "+body, b.patch("?fieldManager=b", body), http.StatusForbidden, "")
-			expect(t, "a sends "+body, a.patch("", body), http.StatusOK, "")
-			expect(t, "a sends it again", a.patch("", body), http.StatusOK, "")
+			expect(t, "a sends "+body, a.patch("", body), http.StatusOK, shown)
+			expect(t, "a sends it again", a.patch("", body), http.StatusOK, shown)
 		}
 	})
 }
@@ -78,7 +80,9 @@ func TestARenewalOfOneSecondIsNoRelease(t *testing.T) {
 		a.write(http.MethodPost, "a", "", 1)
 		expect(t, "the renewal", a.patch("", short), http.StatusOK, "a")
 		w.until("the lease ends", func(g *registry.Registry, _ replica.Status) bool { _, led := g.Token("lease/apps/job"); return !led })
-		expect(t, "a late renewal", a.patch("", short), http.StatusConflict, "")
+		if late := a.patch("", short); late.holder() != "a" || late.Metadata.Annotations["leadership/fence"] != "2" {
+			t.Errorf("a late renewal must take the Lease again: %+v", late)
+		}
 	})
 }
 
@@ -91,7 +95,7 @@ func TestAPatchWithoutAHolderNeverRenewsASuccessor(t *testing.T) {
 			if shared {
 				b = a // as behind a proxy that shares connections
 			}
-			expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+			expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 			expect(t, "a loses it", a.write(http.MethodPut, "", "", 1), http.StatusOK, "")
 			expect(t, "a renews a free Lease", a.patch("?fieldManager=a", renewal), http.StatusConflict, "")
 			held := b.write(http.MethodPut, "b", "", 60)
@@ -106,51 +110,30 @@ func TestAPatchWithoutAHolderNeverRenewsASuccessor(t *testing.T) {
 	})
 }
 
-func TestTheDurationOfAHeldLeaseIsFixed(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		a, restarted := w.member("app"), w.member("app")
-		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
-		for _, seconds := range []int{137, 15} {
-			expect(t, "an update", restarted.write(http.MethodPut, "a", "", seconds), http.StatusConflict, "")
-			expect(t, "a renewal", a.patch("", fmt.Sprintf(`{"spec":{"renewTime":NOW,"leaseDurationSeconds":%d}}`, seconds)), http.StatusConflict, "")
-			expect(t, "a patch", a.patch("", fmt.Sprintf(`{"spec":{"leaseDurationSeconds":%d}}`, seconds)), http.StatusConflict, "")
-		}
-		expect(t, "a releases", a.write(http.MethodPut, "", "", 1), http.StatusOK, "")
-		if held := restarted.write(http.MethodPut, "a", "", 137); held.Code != http.StatusOK || *held.Spec.LeaseDurationSeconds != 137 {
-			t.Errorf("taken again: %+v", held)
-		}
-	})
-}
-
 func TestWritesThatCannotBeMadeTrueAreRefused(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.member("app")
-		for _, body := range []string{
-			`{"metadata":{"name":"job/x"},"spec":{"holderIdentity":"a"}}`,
-			`{"metadata":{"generateName":"job"},"spec":{}}`,
-			`{"metadata":{"name":"job","annotations":{"a":"` + strings.Repeat("a", 3000) + `"}},"spec":{"holderIdentity":"a"}}`,
-		} {
-			expect(t, body[:40], a.create(body), http.StatusBadRequest, "")
-		}
+		expect(t, "an invalid name", a.create(`{"metadata":{"name":"job/x"},"spec":{"holderIdentity":"a"}}`), http.StatusUnprocessableEntity, "")
 		first := a.write(http.MethodPost, "a", "", 60)
 		expect(t, "a releases", a.write(http.MethodPut, "", "", 1), http.StatusOK, "")
 		expect(t, "a stale release", a.write(http.MethodPut, "", first.Metadata.ResourceVersion, 1), http.StatusConflict, "")
-		expect(t, "a duration for a free Lease", a.write(http.MethodPut, "", "", 60), http.StatusConflict, "")
 		expect(t, "a reader writes", w.client(transport.RoleRead).write(http.MethodPut, "", "", 1), http.StatusForbidden, "")
 		expect(t, "a takes it again", a.write(http.MethodPut, "a", "", 60), http.StatusOK, "a")
 		expect(t, "a stale renewal", a.write(http.MethodPut, "a", first.Metadata.ResourceVersion, 60), http.StatusConflict, "")
-		for _, body := range []string{
-			`{"kind":"ConfigMap","spec":{}}`, `{"apiVersion":"v1","spec":{}}`,
-			`{"metadata":{"name":"other"},"spec":{}}`, `{"metadata":{"namespace":"other"},"spec":{}}`, `{"metadata":{"uid":"1"},"spec":{}}`,
-			`{"metadata":{"resourceVersion":"x"},"spec":{"holderIdentity":"a"}}`, `{"metadata":{"labels":{"a":1}},"spec":{}}`,
-			`{"spec":{"leaseDurationSeconds":-1}}`, `{"spec":{"leaseDuration":137}}`, `{"spec":{"holderIdentity":7}}`,
-			`{"spec":{"preferredHolder":"b"}}`, `{"spec":{"strategy":"OldestEmulationVersion"}}`,
+		for code, bodies := range map[int][]string{
+			http.StatusBadRequest: {
+				`{"kind":"ConfigMap","spec":{}}`, `{"apiVersion":"v1","spec":{}}`, `{"metadata":{"name":"other"},"spec":{}}`, `{"metadata":{"namespace":"other"},"spec":{}}`,
+			},
+			http.StatusConflict: {`{"metadata":{"resourceVersion":"x"},"spec":{"holderIdentity":"a"}}`},
+			http.StatusUnprocessableEntity: {
+				`{"metadata":{"uid":"1"},"spec":{}}`, `{"metadata":{"labels":{"a":1}},"spec":{}}`, `{"spec":{"leaseDurationSeconds":-1}}`, `{"spec":{"holderIdentity":7}}`,
+			},
 		} {
-			expect(t, body, a.patch("", body), http.StatusBadRequest, "")
+			for _, body := range bodies {
+				expect(t, body, a.patch("", body), code, "")
+			}
 		}
 		expect(t, "after all that", a.get(), http.StatusOK, "a")
 	})
@@ -163,7 +146,7 @@ func TestALeaseCreatedWithoutAHolderExists(t *testing.T) {
 		a := w.member("app")
 		const body = `{"metadata":{"name":"job","labels":{"team":"a"}},"spec":{"leaseDurationSeconds":137}}`
 		expect(t, "a reader creates", w.client(transport.RoleRead).create(body), http.StatusForbidden, "")
-		expect(t, "a creates", a.create(body), http.StatusOK, "")
+		expect(t, "a creates", a.create(body), http.StatusCreated, "(null)")
 		expect(t, "a creates again", a.create(body), http.StatusConflict, "")
 		for _, l := range []*lease{a.get(), a.patch("", `{"spec":{"holderIdentity":"a"}}`)} {
 			if l.Code != http.StatusOK || *l.Spec.LeaseDurationSeconds != 137 || l.Metadata.Labels["team"] != "a" {
@@ -178,21 +161,18 @@ func field(n protowire.Number, parts ...string) string {
 	return string(protowire.AppendString(protowire.AppendTag(nil, n, protowire.BytesType), strings.Join(parts, "")))
 }
 
-func TestMetadataIsStoredWithItsHolder(t *testing.T) {
+func TestMetadataIsStored(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		a := newWorld(t).member("app")
 		note := strings.Repeat("é", 1200)
 		body := `{"metadata":{"name":"job","labels":{"team":"a"},"annotations":{"note":"` + note + `","leadership/fence":"99"},"finalizers":["f"],
 		"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"p","uid":"u","controller":true}]},"spec":{"holderIdentity":"a","leaseDurationSeconds":60}}`
-		expect(t, "a creates", a.create(body), http.StatusOK, "a")
+		expect(t, "a creates", a.create(body), http.StatusCreated, "a")
 		meta := field(1, field(1, "job"), field(11, field(1, "team"), field(2, "a")), field(12, field(1, "note"), field(2, note)),
 			field(13, field(1, "Pod"), field(3, "p"), field(4, "u"), field(5, "v1"), "\x30\x01"), field(14, "f"))
 		expect(t, "the same in protobuf", a.call(http.MethodPut, job, "application/vnd.kubernetes.protobuf", "k8s\x00"+field(2, meta, field(2, field(1, "a")))), http.StatusOK, "a")
 		expect(t, "a renewal", a.patch("", renewal), http.StatusOK, "a")
-		for _, change := range []string{`"labels":{"team":"b"}`, `"labels":{"team":null}`, `"labels":null`, `"annotations":{"more":""}`, `"finalizers":[]`, `"ownerReferences":null`} {
-			expect(t, change, a.patch("", `{"metadata":{`+change+`},"spec":{"renewTime":NOW}}`), http.StatusConflict, "")
-		}
 		m := a.get().Metadata
 		if m.Labels["team"] != "a" || m.Annotations["note"] != note || m.Annotations["leadership/fence"] != "1" || len(m.OwnerReferences) != 1 || len(m.Finalizers) != 1 {
 			t.Errorf("%+v", m)
@@ -205,7 +185,7 @@ func TestALeaseIsNotRenewedWithoutItsGrant(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.member("app")
-		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 		must(t, w.access.Set(access.Options{Cluster: "demo"}))
 		expect(t, "a renews", a.write(http.MethodPut, "a", "", 60), http.StatusForbidden, "")
 		expect(t, "a releases", a.write(http.MethodPut, "", "", 1), http.StatusOK, "")

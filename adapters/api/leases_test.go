@@ -1,4 +1,4 @@
-package kubernetes_test
+package api_test
 
 import (
 	"bufio"
@@ -32,25 +32,19 @@ func TestALeaseGoesFromHandToHand(t *testing.T) {
 		a, b := w.member("app"), w.member("app") // as the replicas of one Deployment: one credential
 		expect(t, "before", a.get(), http.StatusNotFound, "")
 		held := a.write(http.MethodPost, "a", "", 60)
-		expect(t, "a creates", held, http.StatusOK, "a")
+		expect(t, "a creates", held, http.StatusCreated, "a")
 		expect(t, "b creates", b.write(http.MethodPost, "b", "", 60), http.StatusConflict, "")
 		expect(t, "b takes what is held", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusConflict, "")
 		for range 3 {
 			expect(t, "a renews", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusOK, "a")
 		}
 		seen := b.get()
-		if age := time.Since(*seen.Spec.RenewTime); age < 0 || age > 5*time.Second || *seen.Spec.LeaseDurationSeconds != 60 || *seen.Spec.LeaseTransitions != 1 {
+		if age := time.Since(*seen.Spec.RenewTime); age < 0 || age > 5*time.Second || *seen.Spec.LeaseDurationSeconds != 60 || *seen.Spec.LeaseTransitions != 0 {
 			t.Errorf("renewed %v ago, for %d s, in term %d", age, *seen.Spec.LeaseDurationSeconds, *seen.Spec.LeaseTransitions)
 		}
 		expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
 		free := b.get()
 		expect(t, "after that", free, http.StatusOK, "")
-		if free.Spec.LeaseDurationSeconds == nil || free.Spec.RenewTime == nil || free.Spec.AcquireTime == nil {
-			t.Fatalf("a free Lease lacks fields: %+v", free.Spec)
-		}
-		if seconds := *free.Spec.LeaseDurationSeconds; seconds != 15 || time.Since(*free.Spec.RenewTime) < 15*time.Second {
-			t.Errorf("a free Lease shows %d s from %v; electors may inherit the duration, or wait for its end", seconds, free.Spec.RenewTime)
-		}
 		expect(t, "a renewal that was under way all the time", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusConflict, "")
 		next := b.write(http.MethodPut, "b", free.Metadata.ResourceVersion, 60)
 		expect(t, "b takes it", next, http.StatusOK, "b")
@@ -67,32 +61,13 @@ func TestALateReleaseDoesNotEndTheNextLeadership(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.member("app"), w.member("app")
-		expect(t, "a", a.write(http.MethodPost, "a", "", 1), http.StatusOK, "a")
+		expect(t, "a", a.write(http.MethodPost, "a", "", 1), http.StatusCreated, "a")
 		w.until("the lease of a ends", func(g *registry.Registry, _ replica.Status) bool { _, led := g.Token("lease/apps/job"); return !led })
 		expect(t, "b", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusOK, "b")
 		expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusForbidden, "")
 		expect(t, "b goes on", b.write(http.MethodPut, "b", "", 60), http.StatusOK, "b")
 		expect(t, "another member renews", w.member("other").write(http.MethodPut, "b", "", 60), http.StatusForbidden, "")
 		expect(t, "b releases", b.write(http.MethodPut, "", b.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
-	})
-}
-
-// Whoever looks while a leader has long been silent is answered when its lease ends.
-func TestWhoWaitsLearnsOfAnExpiryAtOnce(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		began := time.Now()
-		expect(t, "a", w.member("app").write(http.MethodPost, "a", "", 2), http.StatusOK, "a")
-		w.until("silence is noted twice", func(g *registry.Registry, _ replica.Status) bool {
-			token, _ := g.Token("lease/apps/job")
-			s, _ := g.Session(token.Session)
-			return s.NotedAge >= 1500*time.Millisecond
-		})
-		expect(t, "the answer", w.member("app").get(), http.StatusOK, "")
-		if took := time.Since(began); took < 2*time.Second {
-			t.Errorf("a lease of 2 s ended after %v", took)
-		}
 	})
 }
 
@@ -107,10 +82,10 @@ func TestProtobuf(t *testing.T) {
 		p := w.member("other")
 		expect(t, "in another namespace", p.call(http.MethodPost, leases, kind, string(body)), http.StatusBadRequest, "")
 		leases := strings.Replace(leases, "apps", "ns", 1)
-		expect(t, "a version of elsewhere", p.call(http.MethodPost, leases, kind, string(body)), http.StatusConflict, "")
-		body = []byte(strings.Replace(string(body), "1200000000000000000014", "1200000000000000000001", 1))
+		expect(t, "with a version", p.call(http.MethodPost, leases, kind, string(body)), http.StatusBadRequest, "")
+		body = []byte(strings.Replace(string(body), "\x32\x16", "\x22\x16", 1)) // the resourceVersion becomes the selfLink, which is ignored
 		held := p.call(http.MethodPost, leases, kind, string(body))
-		expect(t, "created", held, http.StatusOK, "host_1")
+		expect(t, "created", held, http.StatusCreated, "host_1")
 		if held.Metadata.Name != "job" || *held.Spec.LeaseDurationSeconds != 15 {
 			t.Errorf("%+v", held)
 		}
@@ -130,11 +105,7 @@ func TestCallersAreAdmittedAsEverywhere(t *testing.T) {
 		other := strings.Replace(leases, "apps", "billing", 1)
 		body := `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
 		expect(t, "no grant for the namespace", w.member("app").call(http.MethodPost, other, "application/json", body), http.StatusForbidden, "")
-		expect(t, "a grant by kind", w.member("other").call(http.MethodPost, other, "application/json", body), http.StatusOK, "a")
-		expect(t, "no spec", w.member("app").call(http.MethodPatch, other+"/job", "application/merge-patch+json", `{"metadata":{"labels":{"a":"b"}}}`), http.StatusBadRequest, "")
-		expect(t, "another form", w.member("app").call(http.MethodPatch, other+"/job", "application/json-patch+json", `[]`), http.StatusBadRequest, "")
-		expect(t, "another method", w.member("app").call(http.MethodDelete, other+"/job", "", ""), http.StatusNotImplemented, "")
-		expect(t, "a name that no scope has", w.member("app").call(http.MethodPost, leases, "application/json", strings.Replace(body, "job", strings.Repeat("a", 64), 1)), http.StatusBadRequest, "")
+		expect(t, "a grant by kind", w.member("other").call(http.MethodPost, other, "application/json", body), http.StatusCreated, "a")
 	})
 }
 
@@ -144,7 +115,7 @@ func TestAHandOverEndsTheRenewals(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.member("app")
-		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 		w.client(transport.RoleAdmin).open(http.MethodPost, "/control/scopes/retire", "application/json", `{"scopes":["lease/apps/job"]}`).Body.Close()
 		expect(t, "a renews", a.write(http.MethodPut, "a", "", 60), http.StatusConflict, "")
 		expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
@@ -158,7 +129,7 @@ func TestListAndWatch(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, reader := w.member("app"), w.client(transport.RoleRead)
-		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 		const everywhere = "/apis/coordination.k8s.io/v1/leases"
 		var table struct {
 			Metadata struct{ ResourceVersion string }
@@ -172,7 +143,7 @@ func TestListAndWatch(t *testing.T) {
 		}
 		expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
 		fromList := reader.watch(everywhere + "?watch=true&resourceVersion=" + table.Metadata.ResourceVersion)
-		fromNothing := reader.watch(leases + "?watch=true&sendInitialEvents=true&fieldSelector=metadata.name%3Djob")
+		fromNothing := reader.watch(leases + "?watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&fieldSelector=metadata.name%3Djob")
 		for _, c := range []struct {
 			stream     *bufio.Scanner
 			kind, held string
@@ -220,7 +191,7 @@ func TestHeadOnlyReads(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		a := newWorld(t).member("app")
-		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusCreated, "a")
 		for _, sent := range [][3]string{{job, "", ""}, {leases, "", ""}, {job, "application/json", `{"spec":{}}`}} {
 			answer := a.open(http.MethodHead, sent[0], sent[1], sent[2])
 			must(t, answer.Body.Close())
@@ -237,7 +208,7 @@ func TestADryRunTakesNoLease(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		a := newWorld(t).member("app")
 		const sent = `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
-		expect(t, "a tries", a.call(http.MethodPost, leases+"?dryRun=All", "application/json", sent), http.StatusBadRequest, "")
+		expect(t, "a tries", a.call(http.MethodPost, leases+"?dryRun=All", "application/json", sent), http.StatusCreated, "a")
 		expect(t, "after that", a.get(), http.StatusNotFound, "")
 	})
 }

@@ -1,4 +1,4 @@
-package kubernetes_test
+package api_test
 
 import (
 	"fmt"
@@ -17,14 +17,9 @@ import (
 	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
-// These tests cover what differs from Kubernetes under protocol 4. tests/kubernetes compares the rest with kube-apiserver.
+// These tests cover what differs from Kubernetes. tests/kubernetes compares the rest with kube-apiserver.
 
 const jobScope = "lease/apps/job"
-
-func newObjectWorld(t *testing.T) *world {
-	t.Helper()
-	return newWorldAt(t, registry.ProtocolVersion)
-}
 
 // endSession ends the holder's session without its knowledge.
 func (w *world) endSession() {
@@ -50,7 +45,7 @@ func (p *process) release() *lease {
 
 func TestAHeldLeaseCannotBeTakenOrDeleted(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		a, b := w.member("app"), w.member("app")
 		expect(t, "a creates", a.write(http.MethodPost, "a", "", 600), http.StatusCreated, "a")
 		if again := b.write(http.MethodPost, "b", "", 600); again.Reason != "AlreadyExists" {
@@ -86,7 +81,7 @@ func TestAFormerHolderCannotTouchItsSuccessor(t *testing.T) {
 		"deleted":  func(a *process) { a.call(http.MethodDelete, job, "", "") },
 	} {
 		virtual.Run(t, name, func(t *testing.T) {
-			w := newObjectWorld(t)
+			w := newWorld(t)
 			a, b := w.member("app"), w.member("app")
 			expect(t, "a creates", a.write(http.MethodPost, "a", "", 600), http.StatusCreated, "a")
 			lose(a)
@@ -114,7 +109,7 @@ func TestAFormerHolderCannotTouchItsSuccessor(t *testing.T) {
 
 func TestTheOnlyHolderOfAMemberReleasesOnANewConnection(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		expect(t, "created", w.member("app").create(`{"metadata":{"name":"job"}}`), http.StatusCreated, "(null)")
 		for _, member := range []string{"app", "other", "app"} {
 			expect(t, "taken", w.member(member).write(http.MethodPut, member+"-0", "", 600), http.StatusOK, member+"-0")
@@ -128,7 +123,7 @@ func TestTheOnlyHolderOfAMemberReleasesOnANewConnection(t *testing.T) {
 
 func TestAnExpiredLeaseIsShownAsItWasWritten(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		a, b := w.member("app"), w.member("app")
 		created := a.write(http.MethodPost, "a", "", 2)
 		events := b.watch(leases + "?watch=true&resourceVersion=" + created.Metadata.ResourceVersion)
@@ -145,7 +140,7 @@ func TestAnExpiredLeaseIsShownAsItWasWritten(t *testing.T) {
 
 func TestRenewalsDoNotDependOnTheHoldersClock(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		a := w.member("app")
 		expect(t, "a creates", a.write(http.MethodPost, "a", "", 600), http.StatusCreated, "a")
 		var renewals sync.WaitGroup
@@ -161,7 +156,7 @@ func TestRenewalsDoNotDependOnTheHoldersClock(t *testing.T) {
 
 func TestTheSessionLastsAsLongAsTheLongestDuration(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		a := w.member("app")
 		expect(t, "a creates", a.write(http.MethodPost, "a", "", 300), http.StatusCreated, "a")
 		for _, c := range []struct {
@@ -184,7 +179,7 @@ func TestTheSessionLastsAsLongAsTheLongestDuration(t *testing.T) {
 
 func TestAReadMakesAMemberATargetOfTransfers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		a, b := w.member("app"), w.member("other")
 		expect(t, "a creates", a.write(http.MethodPost, "a", "", 600), http.StatusCreated, "a")
 		expect(t, "b reads", b.get(), http.StatusOK, "a")
@@ -199,7 +194,7 @@ func TestAReadMakesAMemberATargetOfTransfers(t *testing.T) {
 // The session is the one that a node opens before protocol 4.
 func TestAHolderFromBeforeProtocol4KeepsItsLease(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		labels := map[string]string{"holderIdentity": "a", "metadata.0": "eyJsYWJlbHMiOnsidGVhbSI6ImEifX0"}
 		w.do(&logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "app", Labels: labels, TtlNs: int64(600 * time.Second),
 			Stands: []*logpb.Stand{{Selector: &logpb.Selector{Id: jobScope, Kind: "lease"}, Declare: true}}}}})
@@ -220,7 +215,7 @@ func TestAHolderFromBeforeProtocol4KeepsItsLease(t *testing.T) {
 
 func TestWritesNeedAGrant(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newObjectWorld(t)
+		w := newWorld(t)
 		billing := strings.Replace(leases, "apps", "billing", 1)
 		const free, held = `{"metadata":{"name":"job"}}`, `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
 		expect(t, "an administrator holds", w.client(transport.RoleAdmin).call(http.MethodPost, billing, "application/json", held), http.StatusForbidden, "")
@@ -244,7 +239,7 @@ func TestWritesNeedAGrant(t *testing.T) {
 
 func TestLongNamesStayApart(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		a := newObjectWorld(t).member("app")
+		a := newWorld(t).member("app")
 		for _, last := range []string{"x", "y"} {
 			name := strings.Repeat("a", 252) + last
 			expect(t, "created", a.create(fmt.Sprintf(`{"metadata":{"name":%q},"spec":{"holderIdentity":%q,"leaseDurationSeconds":600}}`, name, last)), http.StatusCreated, last)
@@ -257,7 +252,7 @@ func TestLongNamesStayApart(t *testing.T) {
 
 func TestSmallBodiesCannotGrowWithoutBound(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		a := newObjectWorld(t).member("app")
+		a := newWorld(t).member("app")
 		expect(t, "created", a.create(`{"metadata":{"name":"job"}}`), http.StatusCreated, "(null)")
 		var copies []string
 		aliases := "a0: &a0 [x, x]\n"

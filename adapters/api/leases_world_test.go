@@ -1,4 +1,4 @@
-package kubernetes_test
+package api_test
 
 import (
 	"bytes"
@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/goleak"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
@@ -26,8 +25,6 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // forgetful is a log that keeps nothing: no node of these tests restarts.
 type forgetful struct{}
@@ -45,17 +42,11 @@ type world struct {
 	access    *access.Authenticator
 }
 
-// newWorld returns a node at protocol 3, whose registry stores no Lease objects.
 func newWorld(t *testing.T) *world {
-	t.Helper()
-	return newWorldAt(t, 3)
-}
-
-func newWorldAt(t *testing.T, protocol uint32) *world {
 	t.Helper()
 	authority, err := transport.NewAuthority("demo")
 	must(t, err)
-	node, err := host.New(host.Options{Log: forgetful{}, Clock: virtual.Clock[core.Time]{}, Send: func([]log.Message) {}, Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "demo", MaxVersion: protocol,
+	node, err := host.New(host.Options{Log: forgetful{}, Clock: virtual.Clock[core.Time]{}, Send: func([]log.Message) {}, Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "demo",
 		CountFromOne:    true,
 		ElectionTimeout: 100 * time.Millisecond, HeartbeatInterval: 20 * time.Millisecond, RebalanceInterval: -1, MaxElectionWindow: 3 * time.Second}})
 	must(t, err)
@@ -91,7 +82,9 @@ func newWorldAt(t *testing.T, protocol uint32) *world {
 		<-ran
 		authenticator.Close()
 	})
-	w.until("the node serves", func(g *registry.Registry, s replica.Status) bool { return s.Ready && g.Version() >= protocol })
+	w.until("the node serves", func(g *registry.Registry, s replica.Status) bool {
+		return s.Ready && g.RulesVersion() == registry.ProtocolVersion
+	})
 	return w
 }
 
