@@ -58,7 +58,8 @@ type unreadiness struct {
 // warning, because every change of the registrar causes it briefly. It becomes an error after maxElectionWindow.
 func (n *Node) tellNotReady(told *unreadiness) {
 	now := unreadiness{since: told.since}
-	n.host.View(func(_ *registry.Registry, s replica.Status) { now.why = s.NotReadyReason })
+	var awaitsRaise bool
+	n.host.View(func(_ *registry.Registry, s replica.Status) { now.why, awaitsRaise = s.NotReadyReason, s.AwaitsRaise })
 	if told.why == "" {
 		now.since = time.Now()
 	}
@@ -71,7 +72,7 @@ func (n *Node) tellNotReady(told *unreadiness) {
 		n.wasReady = true
 	case now.lasting:
 		n.logger.Error(message, "why", now.why, "todo", todo)
-	case n.wasReady:
+	case n.wasReady, awaitsRaise:
 		n.logger.Warn(message, "why", now.why, "todo", todo)
 	default:
 		n.logger.Info("not ready", "why", now.why)

@@ -42,6 +42,8 @@ type Config struct {
 	BootID string
 	// Planner adds commands to the entries of a replica in direct mode. It may be nil.
 	Planner Planner
+	// Observer keeps a replica in direct mode from raising an outdated registry. It then reads that registry, and writes nothing.
+	Observer bool
 	// Seed is the source of this replica's randomness: when it campaigns, the ids it mints.
 	// Two replicas, or two lives of one, must not share a seed.
 	Seed uint64
@@ -96,6 +98,10 @@ func (c *Config) EnsureDefaults() {
 	core.DefaultTo(&c.Epsilon, core.DefaultEpsilon)
 	core.DefaultTo(&c.Name, fmt.Sprintf("node-%d", c.ID))
 }
+
+// RaiseWait is how long the nodes of earlier releases must be silent before an outdated registry is raised. It outlasts their
+// elections, even if they are short of CPU time or have to reconnect first.
+func (c *Config) RaiseWait() time.Duration { return 3*c.ElectionTimeout + 2*time.Second }
 
 func (c *Config) VoterName(id core.NodeID) string {
 	if name := c.VoterNames[id]; name != "" {

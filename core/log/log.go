@@ -3,6 +3,7 @@ package log
 import (
 	"cmp"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -139,6 +140,13 @@ func (e *Env) MintID() string { return core.UUID(e.Rand.Uint64(), e.Rand.Uint64(
 // NodeName is what the registry calls a node, or else the configuration.
 func (e *Env) NodeName(id core.NodeID) string {
 	return cmp.Or(e.Registry.NodeTable()[uint64(id)].GetName(), e.Config.VoterName(id))
+}
+
+// OlderNodes returns those of the nodes that may be unable to follow the raise of an outdated registry, without this one.
+func (e *Env) OlderNodes(nodes []core.NodeID) []core.NodeID {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(nodes))), func(id core.NodeID) bool {
+		return id == e.Config.ID || !e.Registry.MayBeOutdated(id)
+	})
 }
 
 // Own completes a command that this replica proposes itself.

@@ -35,7 +35,7 @@ func (r *Replica) bootstrap() {
 		b.Voters = append(b.Voters, uint64(v))
 	}
 	r.initiate(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: b}})
-	r.proposeActivation(r.env.Config.MaxVersion) // a new cluster has no older nodes to wait for
+	r.initiate(registry.ActivateCommand(r.env.Config.MaxVersion)) // a new cluster has no older nodes to wait for
 }
 
 func (r *Replica) originJump() *logpb.Command {

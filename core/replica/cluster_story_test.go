@@ -364,18 +364,19 @@ func TestANewCommandWaitsForEveryReplica(t *testing.T) {
 func upgrade(t *testing.T, old core.NodeID) {
 	was := registry.CommandVersion
 	t.Cleanup(func() { registry.CommandVersion = was })
-	registry.CommandVersion = func(c *logpb.Command) uint32 { // version 2 brings the command Read
+	registry.CommandVersion = func(c *logpb.Command) uint32 { // the next version brings the command Read
 		if c.GetRead() != nil {
-			return 2
+			return nextProtocol
 		}
 		return was(c)
 	}
 	b := newBench(t, 3, func(c *log.Config) {
-		if c.MaxVersion = 1; c.ID != old {
-			c.MaxVersion = 2
-		}
+		c.MaxVersion = thisProtocol
 	})
-	b.run(3 * time.Second)
+	b.run(2 * time.Second)
+	for _, n := range b.others(b.nodes[old]) {
+		b.restartWith(n.id, nextProtocol)
+	}
 	read := func(id string) *logpb.Command {
 		return &logpb.Command{RequestId: id, Kind: &logpb.Command_Read{Read: &logpb.Read{}}}
 	}
@@ -389,7 +390,7 @@ func upgrade(t *testing.T, old core.NodeID) {
 		}
 	}
 	b.nodes[old].down = true
-	b.nodes[old].cfg.MaxVersion = 2
+	b.nodes[old].cfg.MaxVersion = nextProtocol
 	b.start(old)
 	b.run(3 * time.Second)
 	if r := b.do(read("late")); r.Code != "" {

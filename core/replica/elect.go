@@ -66,9 +66,7 @@ func (r *Replica) electBatch() {
 	if now < q.at {
 		return
 	}
-	if q.at = core.Never; !r.env.Registry.PacesShards() {
-		return
-	}
+	q.at = core.Never
 	if occupied, until := r.pacer.occupied(now, true); occupied > 0 {
 		q.at = min(until, now.Add(r.env.Config.ElectionTimeout))
 		return

@@ -26,15 +26,15 @@ func (r *Replica) owesJump() bool {
 	return r.jump != nil && !r.env.Registry.JumpedOver(r.jump.GetJumpFence().Above)
 }
 
-// holdBack keeps other commands out of the log until an operator's jump, or that of a new cluster, is made. Callers that
-// wait repeat their requests.
+// holdBack keeps other commands out of the log until an operator's jump, or that of a new cluster, is made, and the registry is
+// served. Callers that wait repeat their requests.
 func (r *Replica) holdBack() {
-	owed := r.owesJump()
-	if !owed && !r.awaitsOrigin() {
+	owed, origin := r.owesJump(), r.awaitsOrigin()
+	if !owed && !origin && r.env.Registry.Served() {
 		return
 	}
 	r.requests.queue = slices.DeleteFunc(r.requests.queue, func(c *logpb.Command) bool {
-		if c.GetJumpFence() != nil || !owed && bootstraps(c) {
+		if c.GetJumpFence() != nil || !owed && (bootstraps(c) || !origin && precedesRaise(c)) {
 			return false
 		}
 		r.dropped([]*logpb.Command{c})

@@ -107,6 +107,7 @@ func (a *attachments) evict() {
 // receiveMember handles a message of an attached member.
 func (r *Replica) receiveMember(in *log.MemberInput) {
 	switch {
+	case in.Message.Keepalive != nil && r.env.Registry.Outdated(): // the member tries another node
 	case in.Message.Keepalive != nil:
 		r.receiveKeepalive(in.Conn, in.Message.Keepalive)
 	case in.Message.Command != nil:

@@ -16,6 +16,9 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
+// A replica that supports only outdatedProtocol stands in for release 0.8.
+const outdatedProtocol, thisProtocol, nextProtocol = registry.OldestServed - 1, registry.ProtocolVersion, registry.ProtocolVersion + 1
+
 func onEachLog(t *testing.T, test func(t *testing.T, store bool)) {
 	t.Run("raft", func(t *testing.T) { test(t, false) })
 	t.Run("store", func(t *testing.T) { test(t, true) })
@@ -69,24 +72,18 @@ func TestANewClusterEnforcesQuotasFromItsFirstRequest(t *testing.T) {
 	})
 }
 
-// A node with MaxVersion 1 halts, and so fails the test, if a quota or the activation reaches it.
+// A node that has not been upgraded halts, and so fails the test, if the activation reaches it.
 func TestARollingUpgradeActivatesTheRulesAfterTheLastNode(t *testing.T) {
 	onEachLog(t, func(t *testing.T, store bool) {
-		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, thisProtocol })
 		b.run(2 * time.Second)
-		b.restartWith(1, registry.ProtocolVersion)
-		b.restartWith(2, registry.ProtocolVersion)
-		b.restartWith(1, 1) // rolled back
-		b.restartWith(3, registry.ProtocolVersion)
-		if n := b.openMany("a"); n != 6 {
-			t.Errorf("%d sessions were opened under the old rules, want 6", n)
-		}
-		b.wantRules(1)
-		b.restartWith(1, registry.ProtocolVersion)
-		b.wantRules(registry.ProtocolVersion)
-		if n := b.openMany("b"); n != 2 {
-			t.Errorf("%d sessions were opened, want 2", n)
-		}
+		b.restartWith(1, nextProtocol)
+		b.restartWith(2, nextProtocol)
+		b.restartWith(1, thisProtocol) // rolled back
+		b.restartWith(3, nextProtocol)
+		b.wantRules(thisProtocol)
+		b.restartWith(1, nextProtocol)
+		b.wantRules(nextProtocol)
 		b.same()
 	})
 }
@@ -95,17 +92,17 @@ func TestARollingUpgradeActivatesTheRulesAfterTheLastNode(t *testing.T) {
 // committed only then.
 func TestALateAnnouncementOfAnOldVersionIsCorrected(t *testing.T) {
 	onEachLog(t, func(t *testing.T, store bool) {
-		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, thisProtocol })
 		b.run(2 * time.Second)
-		b.restartWith(1, registry.ProtocolVersion)
-		b.restartWith(2, registry.ProtocolVersion)
+		b.restartWith(1, nextProtocol)
+		b.restartWith(2, nextProtocol)
 		registrar := b.registrar().replica
 		registrar.requests.enqueue(registrar.stamped(registrar.env.Own(&logpb.Command{
-			Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{Replica: 1, MaxVersion: 1}},
+			Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{Replica: 1, MaxVersion: thisProtocol}},
 		})))
 		b.run(3 * time.Second)
-		if v := registrar.Registry().AnnouncedVersion(1); v != registry.ProtocolVersion {
-			t.Errorf("the registry has version %d for node 1, want %d", v, registry.ProtocolVersion)
+		if v := registrar.Registry().AnnouncedVersion(1); v != nextProtocol {
+			t.Errorf("the registry has version %d for node 1, want %d", v, nextProtocol)
 		}
 	})
 }
@@ -114,7 +111,7 @@ func TestALateAnnouncementOfAnOldVersionIsCorrected(t *testing.T) {
 // came later, and must not wait for one that is gone.
 func TestTheActivationInAStoreFollowsTheConfiguredNodes(t *testing.T) {
 	b := newBench(t, 3, func(c *log.Config) {
-		c.Store, c.MaxVersion, c.Addresses = true, 1, log.NodeAddresses{Peer: fmt.Sprint("10.0.0.1:", c.ID)}
+		c.Store, c.MaxVersion, c.Addresses = true, thisProtocol, log.NodeAddresses{Peer: fmt.Sprint("10.0.0.1:", c.ID)}
 	})
 	b.run(2 * time.Second)
 	later := b.nodes[3]
@@ -123,18 +120,18 @@ func TestTheActivationInAStoreFollowsTheConfiguredNodes(t *testing.T) {
 	for _, n := range b.nodes {
 		n.cfg.Voters = []core.NodeID{1, 2, 4}
 	}
-	b.restartWith(4, 1)
-	b.restartWith(1, registry.ProtocolVersion)
-	b.restartWith(2, registry.ProtocolVersion)
-	b.wantRules(1)
-	b.restartWith(4, registry.ProtocolVersion)
-	b.wantRules(registry.ProtocolVersion)
+	b.restartWith(4, thisProtocol)
+	b.restartWith(1, nextProtocol)
+	b.restartWith(2, nextProtocol)
+	b.wantRules(thisProtocol)
+	b.restartWith(4, nextProtocol)
+	b.wantRules(nextProtocol)
 }
 
 // A restore discards the announcements, since they belong to the nodes of the old cluster.
-func TestARestoredRegistryIsActivated(t *testing.T) {
+func TestARestoredRegistryIsRaisedAndActivated(t *testing.T) {
 	onEachLog(t, func(t *testing.T, store bool) {
-		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, outdatedProtocol })
 		b.run(2 * time.Second)
 		voters := core.SortedKeys(b.nodes)
 		restore := registry.Relocation{JumpTo: registry.JumpAhead, Voters: voters}
@@ -149,11 +146,11 @@ func TestARestoredRegistryIsActivated(t *testing.T) {
 			}
 		}
 		for _, id := range voters {
-			b.nodes[id].cfg.MaxVersion = registry.ProtocolVersion
+			b.nodes[id].cfg.MaxVersion = nextProtocol
 			b.start(id)
 		}
-		b.run(3 * time.Second)
-		b.wantRules(registry.ProtocolVersion)
+		b.run(6 * time.Second)
+		b.wantRules(nextProtocol)
 		if !b.registrar().replica.Registry().JumpedOver(1) {
 			t.Error("the nodes do not run the restored registry")
 		}

@@ -24,14 +24,12 @@ type database struct {
 	ids   uint64
 }
 
-func newDatabase(t *testing.T) *database { return databaseOf(t, registry.ProtocolVersion) }
-
-func databaseOf(t *testing.T, protocol uint32) *database {
+func newDatabase(t *testing.T) *database {
 	d := &database{T: t, g: registry.New(0), now: core.Time(time.Hour)}
 	bootstrap := d.command("bootstrap")
 	bootstrap.GetBootstrap().ClusterId = core.DirectCluster
 	d.apply(bootstrap)
-	d.do("activate version=%d", protocol)
+	d.do("activate version=%d", registry.ProtocolVersion)
 	return d
 }
 

@@ -24,7 +24,7 @@ type Outcome struct {
 
 // Outcome returns the outcome of the call's latest request.
 func (c *Call) Outcome(g *registry.Registry) (o Outcome) {
-	opened, stood, begun := g.Reply(c.opening(g)), g.Reply(c.standing()), g.Reply(c.r.ID())
+	opened, stood, begun := g.Reply(c.opening()), g.Reply(c.standing()), g.Reply(c.r.ID())
 	if o.Appended = stood != nil; !o.Appended {
 		return o
 	}

@@ -39,18 +39,16 @@ func TestTheEarlierOfTwoTakesWins(t *testing.T) {
 // The table in docs/build/direct.md.
 func TestTheLeaseOfARun(t *testing.T) {
 	for name, c := range map[string]struct {
-		protocol uint32
-		edit     func(*Request)
-		want     time.Duration
+		edit func(*Request)
+		want time.Duration
 	}{
-		"four minutes to wait": {6, func(r *Request) { r.Timeout = 4 * time.Minute }, 200 * time.Second},
-		"less":                 {6, func(r *Request) { r.Timeout = 4*time.Minute - 1 }, ordinaryTTL},
-		"no wait":              {6, func(r *Request) { r.NoWait = true }, ordinaryTTL},
-		"its own TTL":          {6, func(r *Request) { r.FixedTTL = true }, ordinaryTTL},
-		"a lock":               {6, func(r *Request) { r.Begin = nil }, ordinaryTTL},
-		"protocol 5":           {5, func(*Request) {}, ordinaryTTL},
+		"four minutes to wait": {func(r *Request) { r.Timeout = 4 * time.Minute }, 200 * time.Second},
+		"less":                 {func(r *Request) { r.Timeout = 4*time.Minute - 1 }, ordinaryTTL},
+		"no wait":              {func(r *Request) { r.NoWait = true }, ordinaryTTL},
+		"its own TTL":          {func(r *Request) { r.FixedTTL = true }, ordinaryTTL},
+		"a lock":               {func(r *Request) { r.Begin = nil }, ordinaryTTL},
 	} {
-		p := databaseOf(t, c.protocol).start("a")
+		p := newDatabase(t).start("a")
 		r := p.job("s", "k")
 		c.edit(r)
 		if s, _ := p.g.Session(p.run(r).Session); s.TTL != c.want {

@@ -34,6 +34,9 @@ type suspect struct {
 
 // Settle waits for a whole [Settlement], and reports whether no overdue lease is left.
 func (c *Copy) Settle(ctx context.Context) bool {
+	if c.Outdated() { // this copy cannot end any lease
+		return true
+	}
 	s := c.NewSettlement(ctx)
 	return s.Await(ctx, "") && s.settled("") && c.status().NextOverdue == 0
 }

@@ -51,7 +51,7 @@ func (c *Copy) CheckWrites(ctx context.Context, within time.Duration) {
 	w := &c.writes
 	w.checking.Lock()
 	defer w.checking.Unlock()
-	if c.status().Ready && c.probeDue() {
+	if c.status().Ready && !c.Outdated() && c.probeDue() {
 		result := c.probe(ctx, within)
 		if result.refusal != "" { // a write that hangs holds up the fetches
 			wait, cancel := context.WithTimeout(ctx, within)

@@ -25,7 +25,7 @@ const (
 
 // Submit queues commands for the log. It may drop them, so callers must repeat a command until it is applied.
 func (l *Log) Submit(commands []*logpb.Command) {
-	if l.recovery != nil || l.trouble != "" {
+	if l.recovery != nil || l.trouble != "" || l.readsOnly() {
 		return
 	}
 	for _, c := range commands {
@@ -80,7 +80,10 @@ func (l *Log) wantsAppend() bool {
 	if l.latest == nil || l.fetchedAt < l.appendFrom {
 		return false
 	}
-	return l.recovery != nil || l.turns.heldUntil == core.MinTime && (len(l.planned)+len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags())
+	if l.recovery != nil {
+		return l.mayRecover()
+	}
+	return l.turns.heldUntil == core.MinTime && (len(l.planned)+len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags())
 }
 
 // appendCall returns the next entry. The store accepts it only right after the entry from which it was decided.
@@ -94,7 +97,7 @@ func (l *Log) appendCall() *store.Append {
 	}
 	cfg, had := &l.env.Config, l.latest.Lead
 	entry := &logpb.Entry{Proposer: uint64(cfg.ID), WallNs: l.env.Wall, Commands: commands}
-	if l.recovery == nil && l.env.Registry.PacesShards() { // the store accepts one entry at a time, so a limit for each is enough
+	if l.recovery == nil { // the store accepts one entry at a time, so a limit for each is enough
 		entry.MaxShards = new(uint32(cmp.Or(cfg.Limits.Batch, core.MaxShardBatch)))
 	}
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(entry)

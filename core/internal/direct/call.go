@@ -36,7 +36,7 @@ const minRetryPause, maxRetryPause = 25 * time.Millisecond, 400 * time.Milliseco
 func (l *Log) due(kind callKind) core.Time {
 	at, usable := core.Never, l.latest != nil && l.recovery == nil
 	switch {
-	case l.slots[kind].id != 0, (kind == callAppend || kind == callPublish) && l.changing():
+	case l.slots[kind].id != 0, kind != callFetch && l.readsOnly(), (kind == callAppend || kind == callPublish) && l.changing():
 	case kind == callPublish && usable && l.fetchedAt >= l.appendFrom:
 		at = l.publishAt
 	case kind == callFetch:

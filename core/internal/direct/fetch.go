@@ -58,8 +58,13 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 	if !ok && l.end.index == 0 {
 		return store.Damaged(store.DirectCluster, "its entries do not form a chain")
 	}
-	if !ok || l.recovery == nil && r.Lead.Identity != r.Identity {
+	// An observer cannot make the jump that a new server needs, so it keeps what it has read there.
+	if !ok || l.recovery == nil && r.Lead.Identity != r.Identity && (!l.readsOnly() || end.index != l.end.index) {
 		l.startOver()
+		return nil
+	}
+	if l.readsOnly() && !l.observer {
+		l.readAgain()
 		return nil
 	}
 	if err := l.take(r); err != nil {

@@ -33,5 +33,5 @@ func (l *Log) idleCommands() (commands []*logpb.Command) {
 
 // silentFor returns the time since a live session was opened or renewed, by the wall clocks.
 func (k *keeper) silentFor(id core.SessionID, renewals map[core.SessionID]store.Renewal) time.Duration {
-	return min(time.Duration(k.env.Wall-renewals[id].WallNs), k.sinceOpened(id))
+	return min(time.Duration(k.env.Wall-renewals[id].WallNs), sinceOpened(k.env.Registry, id, k.env.Wall))
 }

@@ -4,6 +4,7 @@
 package direct
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -31,6 +32,8 @@ type Log struct {
 	pollAfter time.Duration // see [store.Reply]
 	trouble   string        // why the log cannot be used; empty: it can
 	recovery  *recovery     // nil while the replica's registry follows the store
+
+	observer bool // see raise.go
 
 	// What the replica has yet to take.
 	restored *registry.Registry
@@ -76,7 +79,7 @@ func New(env *log.Env) *Log {
 		env: env, recovery: &recovery{registry: registry.New(env.Config.MaxVersion)}, keeper: newKeeper(env), queued: map[string]bool{},
 		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, publishAt: core.Never, authorTidiesUntil: env.Now,
 		turns: turns{others: map[core.NodeID]granted{}, heldUntil: core.MinTime}, openings: map[string]*opening{},
-		tallyAt: core.Never, talliedAt: env.Now,
+		tallyAt: core.Never, talliedAt: env.Now, observer: env.Config.Observer,
 	}
 	for kind := range l.slots {
 		l.slots[kind].notBefore = env.Now
@@ -159,7 +162,9 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 	if !l.unjudged {
 		return nil, nil
 	}
-	l.unjudged, l.readsAsked = false, nil
+	if l.unjudged, l.readsAsked = false, nil; l.readsOnly() {
+		return nil, nil
+	}
 	if l.firstTerm == 0 {
 		l.firstTerm, l.firstSession = l.latest.Lead.Term, l.env.Registry.NextSession()
 	}
@@ -189,7 +194,7 @@ func (l *Log) Doubtful() bool { return l.recovery != nil }
 func (l *Log) Status() log.Status {
 	s := log.Status{Committed: l.end.index, Checkpoints: l.checkpoints, NotReady: l.trouble}
 	if s.NotReady == "" && l.recovery != nil {
-		s.NotReady = "the registry is being read from the store"
+		s.NotReady = cmp.Or(l.RaiseReason(), "the registry is being read from the store")
 	}
 	return s
 }

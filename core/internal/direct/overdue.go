@@ -54,7 +54,7 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 	case holder == monotonicOnly:
 		return core.Never
 	case w.number == 0 && uint64(s.ID) >= l.env.Registry.State().JumpedTo: // it has never had a lease, so one clock is enough
-		left, dated = epsilon.Stretch(s.TTL)-l.keeper.sinceOpened(s.ID).Abs(), true
+		left, dated = epsilon.Stretch(s.TTL)-sinceOpened(l.env.Registry, s.ID, l.env.Wall).Abs(), true
 	case holder == "": // release 0.5 writes no heartbeats
 		watch += epsilon.Stretch(epsilon.Stretch(core.KeepaliveInterval(s.TTL)))
 	}
@@ -71,12 +71,12 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 	return at
 }
 
-// sinceOpened returns the age of a live session that has never renewed, by the wall clocks. Protocol 5 does not record
-// it, so there every such session counts as old.
-func (k *keeper) sinceOpened(id core.SessionID) time.Duration {
-	all := k.env.Registry.State().Sessions
+// sinceOpened returns the age of a live session that has never renewed, by the wall clocks. Stored sessions that lack
+// the time of their opening count as old.
+func sinceOpened(g *registry.Registry, id core.SessionID, wallNs int64) time.Duration {
+	all := g.State().Sessions
 	i, _ := slices.BinarySearchFunc(all, uint64(id), func(s *logpb.Session, id uint64) int { return cmp.Compare(s.Id, id) })
-	return time.Duration(k.env.Wall - all[i].ResponsiveSinceNs)
+	return time.Duration(wallNs - all[i].ResponsiveSinceNs)
 }
 
 // leftByStamps returns what remains of a lease by the stamp that ends it first. dated is false if a new stamp could help

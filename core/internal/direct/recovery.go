@@ -11,8 +11,8 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// protocol is the version at which a new registry starts. Copies must never raise the version of an existing one by
-// themselves: a copy of an earlier release may be absent now and start tomorrow.
+// protocol is the version at which a new registry starts. Copies never raise an existing one beyond [registry.OldestServed]
+// by themselves: a copy of the previous release may be absent now and start tomorrow.
 const protocol = 10
 
 const jumpReason = "the store restarted, failed over or lost writes"
@@ -39,6 +39,7 @@ type recovery struct {
 	whole   bool // the entries that were read again include end
 	// repair is appended instead of a jump, if the latest fetch has shown that only it is missing.
 	repair *logpb.Command
+	older  map[core.SessionID]*olderSession // nil unless this copy has begun to watch them; see raise.go
 }
 
 // recoverFrom continues with g instead of the replica's registry.
@@ -53,8 +54,14 @@ func (l *Log) recoverFrom(g *registry.Registry) {
 
 // startOver reads the log again, because the store may have lost writes.
 func (l *Log) startOver() {
+	l.readAgain()
+	l.recovery.term = 0
+}
+
+// readAgain reads the log from its start.
+func (l *Log) readAgain() {
 	l.recoverFrom(registry.New(l.env.Config.MaxVersion))
-	l.recovery.term, l.recovery.whole, l.end, l.fetchAt = 0, false, place{}, l.env.Now
+	l.recovery.whole, l.end, l.fetchAt = false, place{}, l.env.Now
 }
 
 // passed notes an entry, or the last one of a snapshot, that was read again.
@@ -70,15 +77,23 @@ func (c *recovery) complete(r *store.Reply) bool {
 	return c.registry.JumpedOver(c.highest) || r.Lead.Term == c.term && c.registry.HighestGiven() >= c.highest
 }
 
-// finishRecovery passes the recovered registry on to the replica, unless it needs a jump or a repair first.
+// finishRecovery passes the recovered registry on to the replica, unless it needs a raise, a jump or a repair first.
 func (l *Log) finishRecovery(r *store.Reply) {
 	c := l.recovery
-	if c.repair = nil; !c.complete(r) {
-		return
-	}
-	if c.repair = l.keeper.lostResignation(c); c.repair == nil {
-		l.keeper.compareWith(c)
-		l.restored, l.recovery = c.registry, nil
+	switch c.repair = nil; {
+	case c.registry.Outdated() && l.observer:
+		if c.registry.HighestGiven() >= c.highest {
+			l.restored, l.recovery = c.registry, nil
+		}
+	case c.registry.Outdated():
+		if l.watchOlderCopies(); c.complete(r) {
+			c.repair = l.raiseCommand()
+		}
+	case c.complete(r):
+		if c.repair = l.keeper.lostResignation(c); c.repair == nil {
+			l.keeper.compareWith(c)
+			l.restored, l.recovery = c.registry, nil
+		}
 	}
 }
 
@@ -93,12 +108,15 @@ func (l *Log) jump() (commands []*logpb.Command, term uint64) {
 	}
 	if had := l.latest.Lead; had != nil {
 		// Only a new identity proves that the server which held the lost entries accepts no more.
-		jump.Suspend = had.Identity != l.latest.Identity && c.registry.KeepsLeases()
+		jump.Suspend = had.Identity != l.latest.Identity
+		if c.registry.Outdated() {
+			commands = []*logpb.Command{c.registry.RaiseCommand()}
+		}
 	} else {
-		version := cmp.Or(c.version, min(protocol, cfg.MaxVersion))
+		version := min(max(cmp.Or(c.version, protocol), registry.OldestServed), cfg.MaxVersion)
 		commands = []*logpb.Command{
 			{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: cfg.ClusterID}}},
-			{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: version}}},
+			registry.ActivateCommand(version),
 		}
 	}
 	commands = append(commands, &logpb.Command{Why: jumpReason, Kind: &logpb.Command_JumpFence{JumpFence: jump}})

@@ -60,6 +60,7 @@ type Log struct {
 	failing    string    // why the last fetch failed; empty: it did not
 	unwritable string    // why this replica's last write failed; empty: it did not, or the log has changed since
 	trouble    string    // why the log must not be used; empty: it may
+	troubledAt core.Time // when there was last such trouble, which may have kept the other nodes from campaigning too
 	// A loss that was seen, and where. Only a loss seen twice in a row closes the log: a
 	// single answer may have come from another server.
 	loss    string
@@ -134,7 +135,7 @@ func New(r *log.Env, boot log.Boot) (*Log, error) {
 	if boot.HardState != nil || boot.Snapshot != nil || len(boot.Entries) > 0 {
 		return nil, errors.New("this replica kept a raft log; its registry must be backed up and restored in the external store")
 	}
-	l := &Log{env: r, timer: log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: func() int { return int(r.Config.ID % core.MaxReplicas) }, Rng: r.Rand, Slack: &r.SharedSlack}, mark: &store.Mark{}, campaignAt: core.Never, publishAfter: core.Never, answeredAt: core.MinTime, fetchAt: core.MinTime, blocked: core.Never, markAt: core.Never}
+	l := &Log{env: r, timer: log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: func() int { return int(r.Config.ID % core.MaxReplicas) }, Rng: r.Rand, Slack: &r.SharedSlack}, mark: &store.Mark{}, campaignAt: core.Never, publishAfter: core.Never, answeredAt: core.MinTime, fetchAt: core.MinTime, troubledAt: core.MinTime, blocked: core.Never, markAt: core.Never}
 	if boot.Mark != nil {
 		l.mark = proto.CloneOf(boot.Mark)
 		if l.mark.ClusterId != r.Config.ClusterID {
@@ -201,6 +202,9 @@ func (l *Log) Tick() log.Progress {
 			l.HandOver(0) // another may be able to publish
 		}
 		return l.takeProgress()
+	}
+	if l.trouble != "" {
+		l.troubledAt = now
 	}
 	l.timer.ForgetDue(now)
 	if _, wanted := l.appendDue(); now >= l.timer.CampaignAt && !wanted {

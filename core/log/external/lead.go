@@ -45,10 +45,25 @@ func (l *Log) appendDue() (core.Time, bool) {
 		return l.env.Now, l.attempt != nil || len(l.queue) > 0 || l.leaving
 	case l.trouble != "" || !l.read || !l.caughtUp():
 		return core.Never, false
+	case !l.env.Registry.Served() && l.at.index < l.end.index: // the entries may show that the registry is outdated
+		return core.Never, false
 	case l.campaignAt != core.Never:
-		return l.campaignAt, true
+		return max(l.campaignAt, l.olderNodesSilentAt()), true
 	}
-	return l.timer.CampaignAt, l.storeAnswers()
+	return max(l.timer.CampaignAt, l.olderNodesSilentAt()), l.storeAnswers()
+}
+
+// olderNodesSilentAt returns when this replica may campaign for a registry that it would raise. A node of an earlier release that
+// is alive takes the log over before then, whether or not it can reach the other nodes.
+func (l *Log) olderNodesSilentAt() core.Time {
+	c := &l.env.Config
+	if !l.env.Registry.Outdated() || len(l.env.OlderNodes(c.Voters)) == 0 {
+		return core.MinTime
+	}
+	if l.failing != "" {
+		return core.Never
+	}
+	return max(l.changedAt, l.troubledAt).Add(c.RaiseWait())
 }
 
 // storeAnswers reports whether the store has answered within an election timeout, from the
