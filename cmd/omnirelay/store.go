@@ -79,7 +79,7 @@ func (a *asker) openStore(cmd *cobra.Command, url string) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), within)
 	defer cancel()
 	// Other commands create no registry, so that a mistyped URL is noticed.
-	o := direct.Options{Member: client.Options{Logger: slog.New(slog.DiscardHandler)}, Existing: cmd.Name() != "declare"}
+	o := direct.Options{Member: client.Options{Logger: slog.New(slog.DiscardHandler)}, Existing: cmd.Name() != "declare", Observer: true}
 	if cmd.Name() == "page" {
 		a.measure(&o)
 	}
