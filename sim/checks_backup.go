@@ -71,7 +71,7 @@ func (w *World) readBackup(r *replica) (*registry.Registry, error) {
 	}
 	applied := r.core.Status().Applied
 	entries := slices.DeleteFunc(slices.Clone(r.disk.entries), func(e *raftpb.Entry) bool { return e.GetIndex() > applied })
-	g, _, last, err := raft.Read(log.Boot{Snapshot: r.disk.snapshot, Entries: entries})
+	g, _, last, err := raft.Read(log.Boot{Snapshot: r.disk.snapshot, Entries: entries}, transition.NextProtocol)
 	if err == nil && last != applied {
 		w.checks.failf(check.RestorableProperty, "", "the log of %s is read up to entry %d instead of %d", r.Name, last, applied)
 	}
@@ -92,8 +92,8 @@ func (w *World) checkDamagedCopies(r *replica, whole *registry.Registry) {
 			reader, err = w.store.main().damagedCopy(choice).read()
 			damaged, _, _ = reader.Registry()
 		} else if data := r.disk.snapshot.GetData(); len(data) > 0 {
-			if damaged, err = registry.ReadSnapshot(withFlippedBit(data, choice), 0); err == nil {
-				original, err = registry.ReadSnapshot(data, 0)
+			if damaged, err = registry.ReadSnapshot(withFlippedBit(data, choice), transition.NextProtocol); err == nil {
+				original, err = registry.ReadSnapshot(data, transition.NextProtocol)
 			}
 		}
 		if err == nil && damaged != nil && damaged.Hash() != original.Hash() {
@@ -147,7 +147,7 @@ func (w *World) checkRestore(g *registry.Registry) {
 	g.Relocate(m)
 	snapshot, err := raft.Encode(g, m.Voters)
 	if err == nil {
-		g, _, _, err = raft.Read(log.Boot{Snapshot: snapshot})
+		g, _, _, err = raft.Read(log.Boot{Snapshot: snapshot}, transition.NextProtocol)
 	}
 	if err != nil {
 		w.checks.failf(check.RestorableProperty, "", "the restored registry does not open: %v", err)

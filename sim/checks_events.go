@@ -9,9 +9,6 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
-// modernRules is the first protocol version in which the audit trail names who asked for a handover.
-const modernRules = 4
-
 // turned is called after each turn of a replica.
 func (w *World) turned(r *replica) {
 	w.observe(r)
@@ -57,9 +54,7 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 		c.noStaleAssignment.Record(at, c.chronicle.Records())
 		c.w.count(r)
 		c.liveOnly.Record(at, r)
-		if c.reference.rules >= modernRules {
-			c.handOver.Record(at, r)
-		}
+		c.handOver.Record(at, r)
 		if c.w.scenario.Spares > 0 {
 			c.nodeRecord(at, r)
 			if core.EventKind(r.Kind) == core.EventRegistrarMoved { // which is retried for that long

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // exemption is a case in which ElectionSLA does not count a scope's time without a leader. It has one of the functions.
@@ -70,15 +69,6 @@ var exemptions = []exemption{
 		allowedBy: "Each further failure of a registrar adds time, and after a restore or `fence jump`, elections wait for all earlier leases.",
 		until:     func(w *World, _ *member, _ *declared) int64 { return w.health.troubled },
 	},
-	{
-		allowedBy: "Until an upgrade from 0.6 is complete, a shard's wait starts again with each new session.",
-		until: func(w *World, m *member, s *declared) int64 {
-			if !m.deaf() { // only an ignored eviction ends a session without a fault
-				return 0
-			}
-			return s.ifShard(min(m.sessionAt, w.health.oldStepsAt))
-		},
-	},
 }
 
 func while(exempt bool) int64 {
@@ -127,9 +117,6 @@ func (w *World) leaderTroubledUntil(scope string) int64 {
 // sampleExemptions notes the exemptions that depend on the registry's state.
 func (w *World) sampleExemptions() {
 	ref := &w.checks.reference
-	if w.scenario.FirstProtocol > 0 && ref.rules == transition.ReportRules-1 {
-		w.health.oldStepsAt = w.Now
-	}
 	if w.scenario.Capacity == 0 {
 		return
 	}

@@ -32,7 +32,6 @@ type health struct {
 	// opened that replaced a registrar in trouble: TTLs count from then.
 	registrar  core.NodeID
 	troubled   int64
-	oldStepsAt int64 // when the rules of protocol 7 were last active
 	handedOver int64 // when a hand-over of the log was last requested
 	stoodStill int64 // until when all replicas last stood still
 	overslept  int64 // when the registrar last woke from that clearly later than a follower

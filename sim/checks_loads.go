@@ -21,7 +21,7 @@ type loads struct {
 func (s *Scenario) onlyWorkersChange() bool {
 	w := s.Workload
 	return s.Uniform && !s.scripted() && w.OpenMax > 0 && w == Workload{OpenMax: w.OpenMax, FinishMax: w.FinishMax, ShutdownEvery: w.ShutdownEvery} &&
-		s.Zones+s.Deaf+s.FirstProtocol == 0 && !s.exempt() && !slices.ContainsFunc(s.Faults, func(f FaultRate) bool {
+		s.Zones+s.Deaf+s.FirstProtocol == 0 && s.Workload.UpgradeEvery == 0 && !s.exempt() && !slices.ContainsFunc(s.Faults, func(f FaultRate) bool {
 		return !slices.Contains([]string{"bad-release", "loads-fail", "member-crash"}, f.Fault)
 	})
 }

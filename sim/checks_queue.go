@@ -23,11 +23,11 @@ func (w *World) checkOfferedLimit(step *transition.Step, proposedAt int64) {
 			return sc.Leader == c.GetWithdraw().Session && sc.Spec.Kind == core.KindShard
 		})
 	})
-	if asks || step.Before.RulesVersion < transition.PacedRules || slices.ContainsFunc(step.Outcome.Commands, mayVacate) {
+	if asks || slices.ContainsFunc(step.Outcome.Commands, mayVacate) {
 		s.vacatedAt = w.Now
 	}
 	switch limit, revision := step.MaxShards, step.After.Revision; {
-	case step.Before.RulesVersion < transition.PacedRules || !slices.ContainsFunc(step.Outcome.Commands, mayVacate):
+	case !slices.ContainsFunc(step.Outcome.Commands, mayVacate):
 	case limit == nil && rested, limit != nil && int(*limit) > cmp.Or(batch, core.MaxShardBatch):
 		w.checks.failf(check.PacedShardsProperty, "", "revision %d is not limited to one batch of shards", revision)
 	case rested && int(*limit) < cmp.Or(batch, core.ShardBatch):

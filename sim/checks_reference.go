@@ -208,7 +208,7 @@ func (r *reference) affected(g *registry.Registry, diff *difference) []string {
 
 // checkLimits checks that the registry keeps its configured limits.
 func (w *World) checkLimits(g *registry.Registry, sessions int) {
-	if n := g.LiveSessions(greedyID); n > greedySessions && w.scenario.FirstProtocol != oldestProtocol { // which has no quotas
+	if n := g.LiveSessions(greedyID); n > greedySessions {
 		w.checks.failf(check.LimitsProperty, "", "member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)
 	}
 	l := w.scenario.Limits

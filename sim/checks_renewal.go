@@ -9,9 +9,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// renewingRules is the first protocol version in which a write to a Kubernetes Lease renews the holder's session.
-const renewingRules = 5
-
 // leaseRenewals holds what the checks know about the sessions of electors.
 type leaseRenewals struct {
 	writtenAt map[core.SessionID]int64  // when the latest accepted write was proposed, in true time
@@ -23,10 +20,10 @@ func newLeaseRenewals() leaseRenewals {
 	return leaseRenewals{writtenAt: map[core.SessionID]int64{}, counts: map[core.SessionID]uint64{}, givenUp: map[core.SessionID]bool{}}
 }
 
-// checkRenewals checks [check.CountedRenewalProperty] for one entry, which was proposed at true time at. rules is the
-// protocol version before the entry. It judges by the replies, because the Lease shows every write that was accepted.
-func (w *World) checkRenewals(out *registry.Outcome, rules uint32, at int64) {
-	if rules < renewingRules || at == 0 || w.scenario.Clocks.Beyond {
+// checkRenewals checks [check.CountedRenewalProperty] for one entry, which was proposed at true time at.
+// It judges by the replies, because the Lease shows every write that was accepted.
+func (w *World) checkRenewals(out *registry.Outcome, at int64) {
+	if at == 0 || w.scenario.Clocks.Beyond {
 		return
 	}
 	for _, r := range out.Records {

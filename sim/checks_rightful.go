@@ -85,9 +85,9 @@ func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
 	}
 }
 
-// checkValid checks the answer to a command that is valid in every state. Only a cluster on older rules may drop its options.
+// checkValid checks the answer to a command that is valid in every state.
 func (w *World) checkValid(c *logpb.Command, r *core.Result) {
-	if c.GetBeginRun() != nil && w.scenario.FirstProtocol == 0 && w.relocatedAt == 0 {
+	if c.GetBeginRun() != nil {
 		for _, logged := range w.checks.chronicle.Commands(r.Revision) {
 			if logged.RequestId == c.RequestId && !proto.Equal(logged.GetBeginRun(), c.GetBeginRun()) {
 				w.checks.failf(check.CommandEffectProperty, "", "{%v} reached the log as {%v}", c, logged)

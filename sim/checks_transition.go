@@ -59,7 +59,7 @@ func (w *World) followEntry(e *raftpb.Entry) {
 		w.checks.linearizable.Orphaned(proposedAt, sc.Spec.Id, sc.Fence)
 	}
 	w.checkOfferedLimit(&step, proposedAt)
-	w.checkRenewals(out, step.Before.RulesVersion, proposedAt)
+	w.checkRenewals(out, proposedAt)
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
 	if s.index%queryEvery == 0 || len(step.After.EndedSessions) > 0 {
@@ -100,5 +100,5 @@ func restoreCopy(state *logpb.State) (*registry.Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return registry.ReadSnapshot(data, 0)
+	return registry.ReadSnapshot(data, transition.NextProtocol)
 }

@@ -17,7 +17,7 @@ type vacancy struct {
 // one member that stays, so it cannot see a shard whose candidates keep changing.
 func (w *World) checkVacancies() {
 	c, state := w.checks, w.currentState()
-	if w.health.term.replica == 0 || w.Now <= max(w.health.troubled, w.health.oldStepsAt) {
+	if w.health.term.replica == 0 || w.Now <= w.health.troubled {
 		clear(c.vacant)
 		return
 	}

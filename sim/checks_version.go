@@ -20,12 +20,12 @@ type versions struct {
 // after all voters have announced that they understand them.
 func (r *replica) noteActivation(data []byte) {
 	w := r.w
-	if w.scenario.FirstProtocol == 0 || w.checks.versions.proposed == registry.ProtocolVersion {
+	if w.scenario.Workload.UpgradeEvery == 0 {
 		return
 	}
 	dataCarries(data, func(c *logpb.Command) bool {
 		v, g := c.GetActivateVersion().GetVersion(), r.core.Registry()
-		if v > max(w.checks.versions.proposed, uint32(w.scenario.FirstProtocol), g.Version(), w.checks.reference.version) {
+		if v > max(w.checks.versions.proposed, registry.ProtocolVersion, g.Version(), w.checks.reference.version) {
 			w.checks.failf(check.VersionGateProperty, "", "%s writes the activation of protocol %d, which not every voter has announced", r.Name, v)
 		}
 		w.checks.versions.proposed = max(w.checks.versions.proposed, v)
@@ -47,7 +47,7 @@ func (w *World) tooOld(r *replica) bool { return r.version < w.checks.versions.p
 
 // checkActivated checks, at the end of a run, that the rules are active which all nodes have long understood.
 func (w *World) checkActivated() {
-	if w.scenario.FirstProtocol == 0 || w.checks.sla == nil || w.scenario.Spares > 0 {
+	if w.scenario.Workload.UpgradeEvery == 0 || w.checks.sla == nil || w.scenario.Spares > 0 {
 		return
 	}
 	long := w.Now - int64(w.scenario.electionWindow())
@@ -55,7 +55,7 @@ func (w *World) checkActivated() {
 		return
 	}
 	oldest := slices.MinFunc(w.replicas, func(a, b *replica) int { return int(a.version) - int(b.version) }).version
-	if rules := w.checks.versions.rules; oldest > oldestProtocol && rules < oldest {
+	if rules := w.checks.versions.rules; rules < oldest {
 		w.checks.failf(check.VersionGateProperty, "", "all nodes understand protocol %d, but the rules of protocol %d are still active", oldest, rules)
 	}
 }

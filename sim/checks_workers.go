@@ -30,7 +30,7 @@ const (
 func (s *Scenario) onlyReleasesFail() bool {
 	w := s.Workload
 	return s.Uniform && !s.scripted() && w.OpenMax > 0 && max(w.OpenMax, w.FinishMax).D() <= sec && w == Workload{OpenMax: w.OpenMax, FinishMax: w.FinishMax} &&
-		s.Members > soundWorkers && s.Capacity+s.Zones+s.Deaf+s.FirstProtocol == 0 && s.Limits == registry.Limits{} &&
+		s.Members > soundWorkers && s.Capacity+s.Zones+s.Deaf+s.FirstProtocol == 0 && s.Workload.UpgradeEvery == 0 && s.Limits == registry.Limits{} &&
 		s.RebalanceInterval == 0 && !s.exempt() &&
 		!slices.ContainsFunc(s.Faults, func(f FaultRate) bool { return f.Fault != "bad-release" || f.Every.D() < 20*sec })
 }

@@ -44,7 +44,7 @@
 //
 // # What the default sweep leaves out
 //
-//   - Old nodes are today's code with a lower protocol version.
+//   - Upgraded nodes are today's code with a higher protocol version.
 //   - Disks are not damaged, wiped or rolled back in a seed that changes its nodes. A rollback that loses votes is not mixed
 //     with other disk faults, and no majority is rolled back.
 //   - A node may learn at once that its link is cut. Only scripts and simrun sla keep a vanished host silent, and sla omits
@@ -62,7 +62,7 @@
 //   - BadRelease and SpreadSets need the scenario bad-releases, in which nothing else fails. BoundedMoves also runs in
 //     slow-workers and failing-loads.
 //   - transition does not repeat the placement policy, so it accepts any election that ranks the healthy workers correctly
-//     and breaks no promise. Recorded logs guard the admission rules of protocols 7 and 8.
+//     and breaks no promise. Only recorded logs guard the rules of protocols before 10.
 //   - transition and VacancyDeadline skip worlds with over 200 scopes and members. Within an entry, transition skips the
 //     commands beside a split-brain report, and those that run while a stopping leader is yet to be asked.
 //   - A take on a cluster is sent as a command, without the API's choice between taking and campaigning.

@@ -28,8 +28,6 @@ type member struct {
 	heardAt int64 // when the replica last answered
 	tried   uint  // the set of replicas that it has left since then
 	session core.SessionID
-	// sessionAt is when it sent the first keepalive of that session.
-	sessionAt int64
 	// replaces is the session that the next incarnation knows to be dead.
 	replaces        core.SessionID
 	closing         bool
@@ -229,7 +227,7 @@ func (m *member) noteKeepalives(now core.Time, messages []core.MemberMessage) {
 	for i := range messages {
 		if k := messages[i].Keepalive; k != nil {
 			if m.session != k.Session {
-				m.session, m.sessionAt, m.w.checks.owners[k.Session] = k.Session, m.w.Now, m
+				m.session, m.w.checks.owners[k.Session] = k.Session, m
 			}
 			m.w.checks.sent(k.Session, k.Number, now, m.ttl, m.Clock)
 			if m.falsely.Fence != 0 {

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
 	"math/rand/v2"
 	"time"
@@ -58,7 +57,7 @@ type replica struct {
 func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
 	r := &replica{w: w, id: id, at: endpoint(id - 1)}
 	r.process = w.NewProcess("replica-"+string(rune('0'+id)), rng, w.newClock(rng))
-	r.version = cmp.Or(uint32(w.scenario.FirstProtocol), registry.ProtocolVersion)
+	r.version = registry.ProtocolVersion
 	r.wall = rng.Int64N(int64(time.Hour))
 	r.disk = &disk{w: w, process: &r.process, replica: id, rng: rng, syncMin: w.scenario.SyncMin.D(), syncMax: w.scenario.SyncMax.D()}
 	r.OnEnd = r.down
@@ -315,11 +314,6 @@ func (r *replica) sendMember(m *corereplica.MemberOutput) {
 	if a := m.Message.Ack; a != nil {
 		r.w.checks.acknowledged(r.w.Now, a.Session, a.Number)
 		r.checkAck(a)
-		for _, e := range r.w.electors {
-			if e.conn == m.Conn {
-				e.acknowledge(r, a)
-			}
-		}
 	}
 	if p := m.Message.Reply; p != nil {
 		r.w.checks.answeredMember(r.w.Now, p.RequestID, p.Result)

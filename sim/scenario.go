@@ -155,7 +155,7 @@ type Workload struct {
 	NodesEvery    Duration // a change of nodes; needs Spares
 	DemandEvery   Duration // per member: it campaigns for a scope that it declares on demand
 	RefusedEvery  Duration // a command that must be refused
-	UpgradeEvery  Duration // a node restarts with a newer or older protocol; needs FirstProtocol
+	UpgradeEvery  Duration // a node restarts with the next protocol, or with the current one again
 	ProcessEvery  Duration // processes have names, and an operator transfers to one or drains one
 	AssignEvery   Duration // per member: it assigns scopes if it is the coordinator, and sometimes if it no longer is
 	ShutdownEvery Duration // per member: it drains its scopes, and then closes

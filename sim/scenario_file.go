@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -77,7 +76,7 @@ func parseRun(name string, data []byte) (SavedRun, error) {
 		return SavedRun{}, err
 	}
 	if d.Has("report") && !d.Has("seed") {
-		file.Seed, file.Log = seedInReport(data)
+		d.Reject("report", "this run was saved without its seed and log; add the fields seed and log beside scenario")
 	}
 	if _, err := ParseLog(string(file.Log)); err != nil && file.Log != "" {
 		d.Reject("log", err.Error())
@@ -97,18 +96,6 @@ func parseRun(name string, data []byte) (SavedRun, error) {
 		return SavedRun{}, err
 	}
 	return SavedRun{file.Seed, file.Log, file.Plant, file.Scenario}, nil
-}
-
-// seedInReport reads the files of earlier releases, which name the seed only in the report, and the log not at all.
-func seedInReport(data []byte) (uint64, Log) {
-	var file struct{ Report Report }
-	if json.Unmarshal(data, &file) != nil {
-		return 1, ""
-	}
-	if file.Report.Stats.StoreCalls > 0 {
-		return file.Report.Seed, LogCAS
-	}
-	return file.Report.Seed, LogRaft
 }
 
 // Lengthen changes the simulated length. If needed it shortens the quiet part to half of

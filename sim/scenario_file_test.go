@@ -84,10 +84,10 @@ func TestEveryScenarioCanBeWrittenAndReadAgain(t *testing.T) {
 	}
 }
 
-func TestAReportOfAnEarlierReleaseSuppliesItsSeedAndLog(t *testing.T) {
-	r, err := parseRun("seed-7.json", []byte(`{"Scenario": {"Members": 3}, "Report": {"Seed": 7, "Stats": {"StoreCalls": 5}}}`))
-	if err != nil || r.Seed != 7 || r.Log != LogCAS || r.Scenario.Members != 3 {
-		t.Errorf("%+v, %v", r, err)
+func TestAReportWithoutItsSeedIsRefused(t *testing.T) {
+	_, err := parseRun("seed-7.json", []byte(`{"Scenario": {"Members": 3}, "Report": {"Seed": 7, "Stats": {"StoreCalls": 5}}}`))
+	if err == nil || !strings.Contains(err.Error(), "add the fields seed and log") {
+		t.Error(err)
 	}
 }
 

@@ -222,11 +222,6 @@ func mixDemand(m *mix) {
 	m.some(80, fault("wall-leap", 8*sec, 0, 0))
 }
 
-func mixUpgrades(m *mix) {
-	m.FirstProtocol = oldestProtocol + m.rng.IntN(int(registry.ProtocolVersion)-oldestProtocol)
-	m.Workload.UpgradeEvery = m.between(700*ms, 4*sec)
-}
-
 func mixNodeChanges(m *mix) {
 	m.Replicas = min(max(m.Replicas, 2), 4)
 	m.Spares, m.Workload.NodesEvery = 5, m.between(800*ms, 4*sec)

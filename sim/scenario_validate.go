@@ -72,7 +72,7 @@ func (s *Scenario) validateSizes(v *validator) {
 	v.count("scopeQuota", s.ScopeQuota, 0, core.MaxScopes)
 	v.count("guardMarks", s.GuardMarks, 0, core.MaxGuardScopes)
 	if s.FirstProtocol != 0 {
-		v.count("firstProtocol", s.FirstProtocol, oldestProtocol, int(registry.ProtocolVersion))
+		v.count("firstProtocol", s.FirstProtocol, int(registry.ProtocolVersion), int(registry.ProtocolVersion))
 	}
 	v.count("members", s.Members, 1, maxMembers)
 	v.count("scopes", s.Scopes, 1, maxScopes)
@@ -140,7 +140,6 @@ func (s *Scenario) validateWorkload(v *validator) {
 	v.duration("workload.finishMax", w.FinishMax.D(), 0, maxLength)
 	v.duration("workload.withinMax", w.WithinMax.D(), 0, maxLength)
 	v.require(w.StuckOneIn >= 0, "workload.stuckOneIn", "%d; want 0 or more", w.StuckOneIn)
-	v.require(w.UpgradeEvery == 0 || s.FirstProtocol != 0, "workload.upgradeEvery", "needs an older protocol to start with; set firstProtocol")
 	v.require(w.ZoneEvery == 0 || s.Zones != 0, "workload.zoneEvery", "needs members in zones; set zones")
 	v.require(s.Spares == 0 || w.NodesEvery != 0, "workload.nodesEvery", "want more than 0 when there are spares")
 }

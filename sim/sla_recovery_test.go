@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/omnirelay/leadership/sim/check"
 )
 
 func TestRecoveryRepeatsAndDependsOnTheBudget(t *testing.T) {
@@ -27,19 +25,6 @@ func TestRecoveryRepeatsAndDependsOnTheBudget(t *testing.T) {
 	if fast, _ := run(1000); fast[paused].Took >= slow[paused].Took || fast[paused].LostLeases != d.Members {
 		t.Errorf("%+v on a core and %+v on 0.06; want less time, and one lost lease for each worker", fast[paused], slow[paused])
 	}
-}
-
-func TestProtocol8BreaksRecovery(t *testing.T) {
-	s := manyShards()
-	s.FirstProtocol = 8
-	for seed := range uint64(10) {
-		r := Run(Options{Seed: 1 + seed, Scenario: s})
-		if v, broken := r.Violated([]check.Property{check.RecoveryProperty}); broken && !v.Unknown {
-			t.Log(v)
-			return
-		}
-	}
-	t.Error("no seed breaks Recovery without pacing")
 }
 
 func TestAnUnfinishedRecoveryDoesNotPass(t *testing.T) {

@@ -188,9 +188,9 @@ func mixJobs(m *mix) {
 	m.Workload.FinishMax = max(m.Workload.FinishMax, m.maybe(200*ms, 2*sec))
 }
 
-// mixJobLimits makes histories overflow. The old rules cannot keep lowered limits.
+// mixJobLimits makes histories overflow.
 func mixJobLimits(m *mix) {
-	if m.Workload.RunEvery > 0 && m.FirstProtocol == 0 {
+	if m.Workload.RunEvery > 0 {
 		m.Limits.JobKeys, m.Limits.JobBytes = pick(m.rng, 0, 8, 8), pick(m.rng, 0, 2600, 3500)
 		m.Workload.RunEvery = m.between(100*ms, 300*ms)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // operator watches the service. It jumps the fence, the one command that starts the service
@@ -88,7 +89,7 @@ var errNotBegun = errors.New("the log holds no registry")
 
 // read reads the whole log on a server, as an operator's command does.
 func (v *storeServer) read() (reader *external.Reader, err error) {
-	reader = external.NewReader()
+	reader = external.NewReader(transition.NextProtocol)
 	for done := false; !done && err == nil; {
 		done, err = reader.Take(v.do(&corestore.Call{Fetch: reader.Next()}))
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
@@ -15,7 +14,7 @@ import (
 
 // elector is a Kubernetes leader elector together with the Lease API that serves it. It reads its Lease from any
 // replica and writes it conditionally. It leads for a TTL from each renewal that it learns of, by a reply or by a read.
-// Before protocol 5 it sends a keepalive after each accepted write instead. It runs on a member's machine.
+// It runs on a member's machine.
 type elector struct {
 	w     *World
 	rng   *rand.Rand
@@ -23,12 +22,10 @@ type elector struct {
 	scope string
 	host  *member
 	clock *kernel.Clock
-	conn  core.ConnID
 	ttl   time.Duration
 
 	writes int
-	token  core.Token           // of its latest leadership; zero: it has given that up
-	leases map[uint64]core.Time // by keepalive: until when an acknowledgement lets it lead
+	token  core.Token // of its latest leadership; zero: it has given that up
 	until  core.Time
 
 	repliedAt  int64         // when its latest write was accepted, in true time
@@ -39,19 +36,16 @@ type elector struct {
 // electorWrite is a write that an elector has sent.
 type electorWrite struct {
 	*logpb.WriteLease
-	renews bool      // by the rules of the replica that the elector has read from
-	readAt uint64    // that replica's revision
-	until  core.Time // until when the write lets the elector lead
+	until core.Time // until when the write lets the elector lead
 }
 
 func leaseScope(i int) string { return fmt.Sprintf("lease/sim/%d", i) }
 
 func newElector(w *World, i int) *elector {
 	rng := w.Source(fmt.Sprint("elector", i))
-	w.conns++
 	return &elector{
 		w: w, rng: rng, name: fmt.Sprint("elector-", i+1), scope: leaseScope(i / 3), host: w.members[i%len(w.members)],
-		clock: w.newClock(rng), conn: core.ConnID(w.conns), ttl: max(2*sec, 4*w.scenario.roundTrip()), leases: map[uint64]core.Time{},
+		clock: w.newClock(rng), ttl: max(2*sec, 4*w.scenario.roundTrip()),
 	}
 }
 
@@ -99,7 +93,7 @@ func (e *elector) newWrite(g *registry.Registry) *electorWrite {
 			Action: logpb.WriteLease_ACTION_RENEW, Scope: e.scope, Version: g.Lease(e.scope).GetVersion(), MemberId: e.name,
 			Identity: "pod-" + e.name, TtlNs: int64(e.ttl), Object: fmt.Appendf(nil, `{"by":%q,"write":%d}`, e.name, e.writes/2),
 		},
-		renews: g.LeaseWritesRenew(), readAt: g.Revision(), until: e.clock.At(e.w.Now).Add(e.w.scenario.Epsilon.Shrink(e.ttl)),
+		until: e.clock.At(e.w.Now).Add(e.w.scenario.Epsilon.Shrink(e.ttl)),
 	}
 }
 
@@ -108,11 +102,11 @@ func (e *elector) act(g *registry.Registry) {
 	l, c := g.Lease(e.scope), e.newWrite(g)
 	holds, roll := e.holds(l), e.rng.IntN(20)
 	switch {
-	case holds && roll < 3 && c.renews: // the reply is lost
+	case holds && roll < 3: // the reply is lost
 		c.Object, e.unanswered = fmt.Appendf(nil, `{"by":%q,"unanswered":%d}`, e.name, e.writes), c
 		e.submit(c)
 		return
-	case holds && roll < 6 && c.renews:
+	case holds && roll < 6:
 		e.renewLate()
 		return
 	case holds && roll < 15:
@@ -167,35 +161,11 @@ func (e *elector) write(c *electorWrite) {
 		if takes && r.Fence > e.token.Fence && !e.w.checks.causes.released[id] {
 			e.token, e.until = core.Token{Scope: e.scope, LeaderID: e.name, Session: id, Fence: r.Fence}, core.MinTime
 		}
-		switch {
-		case id != e.token.Session || id == 0 || !takes && c.Action != logpb.WriteLease_ACTION_RENEW:
-		case c.renews && !e.w.lost(c.readAt): // a restore may have gone back to older rules
+		if id == e.token.Session && id != 0 && (takes || c.Action == logpb.WriteLease_ACTION_RENEW) {
 			e.repliedAt = e.w.Now
 			e.leadUntil(c.until)
-		default:
-			e.keepAlive()
 		}
 	}
-}
-
-func (e *elector) keepAlive() {
-	w, to, now := e.w, pick(e.rng, e.w.running()...), e.clock.At(e.w.Now)
-	k := &core.Keepalive{Session: e.token.Session, Number: uint64(len(e.leases) + 1)}
-	e.leases[k.Number] = now.Add(w.scenario.Epsilon.Shrink(e.ttl))
-	w.checks.sent(k.Session, k.Number, now, e.ttl, e.clock)
-	w.network.Send(e.host.at, to.at, func() {
-		w.checks.heard(w.Now, k.Session)
-		to.receive(log.Input{Member: &log.MemberInput{Conn: e.conn, Message: core.MemberMessage{Keepalive: k}}})
-	})
-}
-
-// acknowledge sends a replica's acknowledgement to the elector.
-func (e *elector) acknowledge(from *replica, a *core.Ack) {
-	e.w.network.Send(from.at, e.host.at, func() {
-		if a.Session == e.token.Session {
-			e.leadUntil(e.leases[a.Number])
-		}
-	})
 }
 
 // believes reports whether the elector holds a valid lease on a scope.

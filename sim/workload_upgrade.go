@@ -4,14 +4,13 @@ import (
 	"slices"
 
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
-// With [Scenario.FirstProtocol], the cluster starts on an older protocol version, and an operator restarts one node at a
-// time with a newer or an older one. An old node is today's code with a lower log.Config.MaxVersion, so these runs test
-// the version gate and the old rules, but not the code of old releases.
+// With [Workload.UpgradeEvery], an operator restarts one node at a time with the next protocol version, or with the current one
+// again. Both are today's code with another log.Config.MaxVersion, so these runs test the version gate, and no other release.
 
-// oldestProtocol is the protocol version of the oldest release that can be upgraded node by node.
-const oldestProtocol = 3
+func mixUpgrades(m *mix) { m.Workload.UpgradeEvery = m.between(700*ms, 4*sec) }
 
 // changeVersion upgrades one node, or rolls it back. A rollback may come too late: the node must then halt.
 func (l *workload) changeVersion() {
@@ -21,12 +20,11 @@ func (l *workload) changeVersion() {
 	}
 	nodes := w.running()
 	r := slices.MinFunc(nodes, func(a, b *replica) int { return int(a.version) - int(b.version) })
-	version := pick(l.rng, r.version+1, registry.ProtocolVersion)
-	if r.version == registry.ProtocolVersion || l.rng.IntN(4) == 0 {
-		r = pick(l.rng, nodes...)
-		version = r.version - 1
+	version := transition.NextProtocol
+	if r.version == transition.NextProtocol || l.rng.IntN(4) == 0 {
+		r, version = pick(l.rng, nodes...), registry.ProtocolVersion
 	}
-	if version < uint32(w.scenario.FirstProtocol) || version < w.checks.versions.rules && l.rng.IntN(3) > 0 {
+	if version == r.version || version < w.checks.versions.rules && l.rng.IntN(3) > 0 {
 		return
 	}
 	if version < r.version {
@@ -43,6 +41,6 @@ func (l *workload) changeVersion() {
 func (l *workload) upgradeHalted(r *replica) {
 	l.w.probe("node too old")
 	if l.w.nemesis.over || l.rng.IntN(2) == 0 {
-		r.version = registry.ProtocolVersion
+		r.version = transition.NextProtocol
 	}
 }

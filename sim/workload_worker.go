@@ -5,7 +5,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // With [Workload.OpenMax], members are workers: they take time to open each shard, and report it. The fault bad-release gives a
@@ -33,9 +32,6 @@ func mixWorkers(m *mix) {
 	m.Scopes, m.ViewBytes = max(m.Scopes, 10+m.rng.IntN(12)), max(m.ViewBytes, 2_000)
 	m.some(70, fault("bad-release", 6*sec, 5*sec, 25*sec))
 	m.some(35, fault("loads-fail", 12*sec, 3*sec, 20*sec))
-	if m.FirstProtocol != 0 && m.chance(60) { // workers report only if they start under this protocol or a later one
-		m.FirstProtocol = transition.ReportRules
-	}
 }
 
 func badReleases() Scenario {
@@ -66,8 +62,8 @@ func failingLoads() Scenario {
 
 func upgradedWorkers() Scenario {
 	s := shardedService()
-	s.Name, s.About = "upgraded-workers", "the nodes are upgraded from protocol 8 while workers hang, fail and are drained"
-	s.FirstProtocol, s.Members, s.Capacity, s.Duration = transition.ReportRules, 5, 0, Duration(70*sec)
+	s.Name, s.About = "upgraded-workers", "the nodes are upgraded to the next protocol while workers hang, fail and are drained"
+	s.Members, s.Capacity, s.Duration = 5, 0, Duration(70*sec)
 	s.Workload.UpgradeEvery, s.Workload.OpenMax = Duration(6*sec), Duration(sec)
 	s.Faults = []FaultRate{fault("bad-release", 6*sec, 10*sec, 30*sec), fault("loads-fail", 30*sec, 2*sec, 10*sec)}
 	return s

@@ -236,7 +236,7 @@ func TestARaftLogWithChangesOfNodesIsRead(t *testing.T) {
 	n := s.registrar()
 	boot := n.log.boot
 	boot.Snapshot = nil
-	g, _, index, err := raft.Read(boot)
+	g, _, index, err := raft.Read(boot, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

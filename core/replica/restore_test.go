@@ -18,7 +18,7 @@ import (
 
 // backup returns the disk that leaderd restore would make of the registrar's log.
 func (b *bench) backup() log.Boot {
-	g, _, _, err := raft.Read(b.registrar().log.boot)
+	g, _, _, err := raft.Read(b.registrar().log.boot, 0)
 	if err != nil {
 		b.t.Fatal(err)
 	}

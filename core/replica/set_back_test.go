@@ -36,7 +36,7 @@ func (b *bench) setBack(disks map[core.NodeID]benchLog) {
 
 // askJump leaves on a node's disk what leaderd fence jump writes.
 func (n *benchNode) askJump(above uint64) {
-	if known, _, _, err := raft.Read(n.log.boot); err == nil {
+	if known, _, _, err := raft.Read(n.log.boot, 0); err == nil {
 		above = max(above, known.HighestGiven())
 	}
 	n.log.boot.Jump = &logpb.Command{RequestId: fmt.Sprint("jump-", n.id), Actor: "operator", Base: ^uint64(0), Kind: &logpb.Command_JumpFence{

@@ -284,7 +284,7 @@ func (b *bench) jump() {
 // relocate replaces the log in the store by its registry after a jump.
 func (b *bench) relocate(m registry.Relocation) {
 	b.t.Helper()
-	reader := external.NewReader()
+	reader := external.NewReader(0)
 	for done := false; !done; {
 		var err error
 		if done, err = reader.Take(b.store.model.Do(b.store.identity, &store.Call{Fetch: reader.Next()})); err != nil {

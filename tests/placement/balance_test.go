@@ -127,7 +127,7 @@ func joinsBesideHung(broken program) func(*service) {
 		s.start("new", good)
 		s.endFault(badFor)
 		s.locked(func() {
-			if *checkLimits && len(old.held) > 35 {
+			if len(old.held) > 35 {
 				s.t.Errorf("the old worker still has %d of 64 shards", len(old.held))
 			}
 		})

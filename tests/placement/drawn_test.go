@@ -13,7 +13,7 @@ import (
 
 var seeds = flag.String("seeds", "1..10", "the range of seeds from which TestDrawn draws its situations")
 
-// Every healthy situation must settle. ci/scorecard --drawn also compares the figures with the last release.
+// Every healthy situation must settle. ci/scorecard --drawn also compares the figures with a saved baseline.
 func TestDrawn(t *testing.T) {
 	var first, last uint64
 	if _, err := fmt.Sscanf(*seeds, "%d..%d", &first, &last); err != nil || first > last || last > 1e9 {
@@ -24,7 +24,7 @@ func TestDrawn(t *testing.T) {
 	}
 }
 
-// A drawing is what a seed decides. It is complete before the situation starts, so every release meets the same one.
+// A drawing is what a seed decides. It is complete before the situation starts, so every build meets the same one.
 type drawing struct {
 	program
 	workers int

@@ -1,6 +1,4 @@
 // Package placement_test scores the placement of shards in situations that users meet; see README.md.
-//
-// ci/scorecard copies these files into earlier releases, so they may use only what those have too.
 package placement_test
 
 import (
@@ -13,10 +11,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
-var (
-	checkLimits = flag.Bool("limits", true, "fail if a figure exceeds its limit")
-	tracing     = flag.Bool("calls", false, "print each start and exit of a worker, and each call of Prepare, Gained and Lost")
-)
+var tracing = flag.Bool("calls", false, "print each start and exit of a worker, and each call of Prepare, Gained and Lost")
 
 // A situation is one row of the scorecard.
 type situation struct {
@@ -47,7 +42,7 @@ func score(t *testing.T, situations []situation) {
 			figures := play(t, sit)
 			fmt.Printf("row %-28s %v\n", sit.name, figures)
 			for _, c := range columns {
-				if limit, limited := sit.limits[c]; *checkLimits && limited && figures[c] > limit {
+				if limit, limited := sit.limits[c]; limited && figures[c] > limit {
 					t.Errorf("%s is %.2f, and the limit is %v", c, figures[c], limit)
 				}
 			}

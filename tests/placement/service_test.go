@@ -18,7 +18,7 @@ const (
 	tick = 100 * time.Millisecond
 	// patience bounds the wait for even shares.
 	patience = 31 * time.Minute
-	// established is the age at which no release treats a worker as new.
+	// established is the age from which a worker no longer counts as new.
 	established = 62 * time.Second
 )
 
@@ -152,11 +152,9 @@ func (s *service) awaitCalm() {
 	}
 }
 
-// unsettled fails the test, unless it only scores an earlier release.
+// unsettled fails the test.
 func (s *service) unsettled(what string) {
-	if s.t.Logf("%s after %v", what, patience); *checkLimits {
-		s.t.Fail()
-	}
+	s.t.Errorf("%s after %v", what, patience)
 }
 
 func (s *service) noteServed(seen map[int]bool) {

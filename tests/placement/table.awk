@@ -51,7 +51,7 @@ function line(file, name,    c, format) {
 }
 
 END {
-  printf "%-28s %-9s", "situation", "release"
+  printf "%-28s %-9s", "situation", "run"
   for (c = 3; c <= last; c++) cell(c, heading[c], " ")
   print ""
   if (anyDrawn) situation[++situations] = "mean"
@@ -62,5 +62,5 @@ END {
     for (file = 1; file <= files; file++)
       if (runs[file, name]) line(file, name)
   }
-  print "* over a quarter worse than the best release"
+  print "* over a quarter worse than the best of the earlier runs"
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"reflect"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -27,7 +26,7 @@ type program struct {
 	prepares       bool // it loads in Prepare, and in Gained only if the shard comes unprepared
 	bad            bool // its shards count for the column "bad"
 	openTimeout    time.Duration
-	prepareTimeout time.Duration // ignored by releases that lack the option
+	prepareTimeout time.Duration
 	drain          time.Duration // the default is drainWithin
 	capacity       int
 	weight         uint32
@@ -81,28 +80,8 @@ func (w *worker) options(address string) client.Options {
 	if w.prepares {
 		o.Prepare = w.prepare
 	}
-	if field := optionOf(&o, "PrepareTimeout"); field.IsValid() {
-		field.SetInt(int64(w.prepareTimeout))
-	}
-	if field := optionOf(&o, "OpenTimeout"); field.IsValid() {
-		field.SetInt(int64(w.openTimeout))
-	} else if w.openTimeout > 0 {
-		w.load = withTimeout(w.load, w.openTimeout) // as the users of release 0.6 do
-	}
+	o.PrepareTimeout, o.OpenTimeout = w.prepareTimeout, w.openTimeout
 	return o
-}
-
-// optionOf finds an option that earlier releases lack.
-func optionOf(o *client.Options, name string) reflect.Value {
-	return reflect.ValueOf(o).Elem().FieldByName(name)
-}
-
-func withTimeout(load loader, d time.Duration) loader {
-	return func(ctx context.Context, shard int) error {
-		ctx, cancel := context.WithTimeout(ctx, d)
-		defer cancel()
-		return load(ctx, shard)
-	}
 }
 
 func (w *worker) run(ctx context.Context, c *client.Client, address string) error {

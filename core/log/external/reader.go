@@ -30,13 +30,17 @@ func Replacement(g *registry.Registry, before *store.Lead, identity string, publ
 
 // Reader rebuilds a registry from an external store, one fetch after another.
 type Reader struct {
-	registry *registry.Registry
-	end      place
-	lead     *store.Lead
-	identity string
+	maxVersion uint32
+	registry   *registry.Registry
+	end        place
+	lead       *store.Lead
+	identity   string
 }
 
-func NewReader() *Reader { return &Reader{registry: registry.New(0)} }
+// NewReader returns a reader that understands the protocols up to maxVersion; 0: [registry.ProtocolVersion].
+func NewReader(maxVersion uint32) *Reader {
+	return &Reader{maxVersion: maxVersion, registry: registry.New(maxVersion)}
+}
 
 // Next returns the next call to make.
 func (l *Reader) Next() *store.Fetch {
@@ -53,7 +57,7 @@ func (l *Reader) Take(reply *store.Reply) (done bool, err error) {
 	}
 	l.lead, l.identity = reply.Lead, reply.Identity
 	if s := reply.Snapshot; s != nil && s.Index > l.end.index {
-		if l.registry, err = registry.ReadSnapshot(s.Data, 0); err != nil {
+		if l.registry, err = registry.ReadSnapshot(s.Data, l.maxVersion); err != nil {
 			return false, err
 		}
 		l.end = place{index: s.Index, term: s.Term, chain: s.Chain}

@@ -25,8 +25,9 @@ func Encode(g *registry.Registry, voters []core.NodeID) (*raftpb.Snapshot, error
 // Read rebuilds a registry from one replica's raft log, including entries that are not known
 // to be committed. Of a majority of replicas, the one with the most advanced log (last term,
 // then last index) holds everything that was acknowledged (Ongaro 2014, section 3.6.1).
-func Read(boot log.Boot) (g *registry.Registry, lastTerm, lastIndex uint64, err error) {
-	if g, err = registryFrom(boot.Snapshot, 0); err != nil {
+// It understands the protocols up to maxVersion; 0: [registry.ProtocolVersion].
+func Read(boot log.Boot, maxVersion uint32) (g *registry.Registry, lastTerm, lastIndex uint64, err error) {
+	if g, err = registryFrom(boot.Snapshot, maxVersion); err != nil {
 		return nil, 0, 0, err
 	}
 	lastTerm, lastIndex = boot.Snapshot.GetMetadata().GetTerm(), boot.Snapshot.GetMetadata().GetIndex()

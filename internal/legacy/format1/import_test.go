@@ -67,7 +67,7 @@ func imported(t *testing.T, c *config.Config) *registry.Registry {
 	boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
 	must(t, err)
 	defer func() { must(t, audit.Close()) }()
-	g, _, _, err := raft.Read(boot)
+	g, _, _, err := raft.Read(boot, 0)
 	must(t, err)
 	if to := boot.Jump.GetJumpFence().GetTo(); to < g.LastFence()+registry.JumpAhead || len(g.Sessions()) > 0 || g.Wait() < core.DefaultTTL {
 		t.Errorf("%s jumps from %d to %d, has %d sessions and waits for %v", c.NodeID, g.LastFence(), to, len(g.Sessions()), g.Wait())

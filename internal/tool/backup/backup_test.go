@@ -108,7 +108,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			g, _, _, err := raft.Read(boot)
+			g, _, _, err := raft.Read(boot, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -174,7 +174,7 @@ func readDirectory(c *config.Config) (g *registry.Registry, found string, err er
 	if err != nil {
 		return nil, "", err
 	}
-	g, term, index, err := raft.Read(boot)
+	g, term, index, err := raft.Read(boot, 0)
 	found = fmt.Sprintf("ends at entry %d of term %d", index, term)
 	if boot.Damage != nil {
 		found += "; it is damaged, and a jump does not make the node vote"

@@ -130,7 +130,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*Store
 
 // ReadLog reads the whole log.
 func ReadLog(ctx context.Context, s Store) (*StoredLog, error) {
-	reader := external.NewReader()
+	reader := external.NewReader(0)
 	for range fetchesOnce {
 		reply, err := Ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
 		if err != nil {
@@ -172,7 +172,7 @@ func ReadNodes(configs []*config.Config, use func(*StoredLog) error) error {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		defer func() { _ = audit.Close() }() // it was only read
-		g, term, index, err := raft.Read(boot)
+		g, term, index, err := raft.Read(boot, 0)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}

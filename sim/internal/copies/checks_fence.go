@@ -43,7 +43,7 @@ func (w *World) checkJump(v *server, p proposal, composedAt int64) {
 		}
 	}
 	w.hurtAll(w.Now)
-	if e.parent == nil || v.usable() || e.state.ActiveVersion == oldProtocol {
+	if e.parent == nil || v.usable() {
 		w.history.endedAt = w.Now
 	}
 

@@ -16,17 +16,6 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
-// A registry starts at directProtocol, unless a copy of an earlier release creates it.
-const oldProtocol, directProtocol = 5, 10
-
-// oldVersion returns the protocol of the world's old copies.
-func (w *World) oldVersion() uint32 {
-	if w.episode != nil {
-		return oldProtocol
-	}
-	return []uint32{8, oldProtocol, 7, oldProtocol}[w.options.Seed%4]
-}
-
 // history holds every entry that any server has accepted. Lost writes make it a tree.
 type history struct {
 	entries   map[string]*entry   // by chain
@@ -86,7 +75,7 @@ func (e *entry) highest() uint64 {
 // replay returns the registry after e.
 func (e *entry) replay() *registry.Registry {
 	if e == nil {
-		return registry.New(registry.ProtocolVersion + 1)
+		return registry.New(transition.NextProtocol)
 	}
 	g := e.parent.replay()
 	_, err := g.Apply(e.Index, e.Term, e.Data)
@@ -151,13 +140,13 @@ func (w *World) follow(v *server, stored *store.Entry) {
 
 // checkProtocol checks that only an operator changes the protocol, even if the store has lost the whole registry.
 func (w *World) checkProtocol(e *entry, p proposal, out *registry.Outcome) {
-	want := min(p.by.version, directProtocol)
+	want := registry.ProtocolVersion
 	if had := cmp.Or(e.parent, p.knew); had != nil {
 		want = had.state.ActiveVersion
 	}
 	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.Actor == upgrader }) {
 		w.probe("upgraded")
-		want = directProtocol
+		want = transition.NextProtocol
 	}
 	if e.state.ActiveVersion != want {
 		w.failf(check.VersionGateProperty, "", "protocol %d is active after entry %d", e.state.ActiveVersion, e.Index)
@@ -174,16 +163,16 @@ func (s summary) String() (text string) {
 	return text
 }
 
-func (w *World) noteReplacement(old, next *server) {
-	if next.end.includes(old.end) {
+func (w *World) noteReplacement(old, successor *server) {
+	if successor.end.includes(old.end) {
 		return
 	}
 	w.history.lostAt = max(w.history.lostAt, w.Now)
 	w.probe("entries lost")
-	if !next.end.includes(old.end.jump) {
+	if !successor.end.includes(old.end.jump) {
 		w.probe("jump lost")
 	}
-	if next.Identity == old.Identity {
+	if successor.Identity == old.Identity {
 		w.history.forkedAt = max(w.history.forkedAt, w.Now)
 	}
 }

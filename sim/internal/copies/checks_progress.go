@@ -126,7 +126,7 @@ func (w *World) checkLeaders() {
 // checkVacancies checks that a shard's wait ends while any copy is healthy, however its candidates come and go.
 func (w *World) checkVacancies() {
 	state := w.primary.end.state
-	if state.RulesVersion < transition.ReportRules || !w.mix.clocksAgree() {
+	if !w.mix.clocksAgree() {
 		return
 	}
 	for _, sc := range transition.OwedShards(state, registry.Limits{}) {

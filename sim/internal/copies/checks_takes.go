@@ -188,7 +188,7 @@ func (t *takes) checkChange(c *appCopy, h *holder, change *lease.MemberChange) {
 	case change.Kind != lease.ChangeFinished || change.Reason != "" || !t.intact(fence):
 	case succeeded:
 		t.runsOf(key).completed = true
-	case t.checks.givenBack[fence] && state.state.RulesVersion >= transition.TakeRules:
+	case t.checks.givenBack[fence]:
 		if t.w.probe(probeGivenBack); transition.KeepsAttempt(state.state.State, scope, fence) {
 			t.w.failf(check.CountedAttemptsProperty, scope, "the run of %s under fence %d was given back, and still counts", scope, fence)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 const (
@@ -84,10 +85,8 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 		skew: pick(rng, 0, w.mix.skew, between(rng, 0, w.mix.skew)), client: &store.Client{Cluster: store.DirectCluster},
 		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
 	}
-	if chance(rng, w.mix.old) {
-		c.version = w.oldVersion()
-	} else if chance(rng, w.mix.newer) {
-		c.version++
+	if chance(rng, w.mix.newer) {
+		c.version = transition.NextProtocol
 	}
 	if r != tool {
 		c.app, c.Process = w.options.Workload.Launch(*c.Process, c.ttl)
@@ -118,9 +117,9 @@ func (c *appCopy) run(begin func(*appCopy)) {
 	begin(c)
 	for {
 		err := drive.Turn()
-		if err != nil && c.version < directProtocol && c.seen.fetched.state.ActiveVersion > c.version {
+		if err != nil && c.seen.fetched.state.ActiveVersion > c.version {
 			c.w.probe("old copy refused")
-			c.w.mix.old = 0
+			c.w.mix.newer = 100
 			c.w.After(0, c.w.rescale)
 			return
 		}

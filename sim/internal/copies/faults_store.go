@@ -80,13 +80,13 @@ func (w *World) emptyStore() {
 	w.mayForget(30)
 }
 
-// emptyBeforeUpgrade replaces the services of an old release, and empties the store before the protocol is raised.
+// emptyBeforeUpgrade replaces the services by those of the next release, and empties the store before the protocol is raised.
 func (w *World) emptyBeforeUpgrade() {
-	if w.mix.old == 0 || w.left() < 2*sec {
+	if w.mix.newer == 100 || w.left() < 2*sec {
 		return
 	}
 	services := w.wanted
-	w.mix.old = 0
+	w.mix.newer = 100
 	w.scaleTo(0)
 	w.scaleTo(services)
 	w.After(sec, w.emptyStore)

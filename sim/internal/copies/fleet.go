@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // This file starts and stops copies, and passes requests to them.
@@ -93,17 +94,17 @@ func (w *World) read() {
 // upgrader is the actor of an upgrade.
 const upgrader = "upgrader"
 
-// upgrade first makes new copies run the current release, and then raises the protocol, which stops the old ones.
+// upgrade first makes new copies run the next release, and then raises the protocol, which stops the old ones.
 func (w *World) upgrade() {
-	if w.mix.old > 0 {
-		w.mix.old = pick(w.rng, 0, 0, 50)
+	if w.mix.newer < 100 {
+		w.mix.newer = pick(w.rng, 100, 100, 50)
 		return
 	}
-	w.withAny(slices.DeleteFunc(w.services(), func(c *appCopy) bool { return c.version < directProtocol }), func(c *appCopy) {
+	w.withAny(slices.DeleteFunc(w.services(), func(c *appCopy) bool { return c.version < transition.NextProtocol }), func(c *appCopy) {
 		c.after(0, func() {
 			c.request(&logpb.Command{
 				RequestId: fmt.Sprint("upgrade-", w.Now), Actor: upgrader, Base: c.replica.Registry().Revision(),
-				Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: directProtocol}},
+				Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: transition.NextProtocol}},
 			}, func(*core.Result) {})
 		})
 	})

@@ -15,8 +15,7 @@ type mix struct {
 	// Percentages:
 	notified  int // of the notifications, which arrive
 	cutShort  int // of the looks
-	newer     int // of the copies, which support a later protocol
-	old       int // of the copies, which support only an earlier protocol
+	newer     int // of the copies, which support the next protocol
 	witnessed int // of the copies
 	sharing   int // of the copies, which run on one of two hosts and share its clock
 }
@@ -72,7 +71,7 @@ func (w *World) draw() {
 		snapshotEntries: pick[uint64](rng, 4, 16, 16, 256), latency: pick(rng, 300*time.Microsecond, ms, 4*ms),
 		skew:     pick(rng, 0, 0, 20*ms, 20*ms, ttls[0]/2, ttls[0]/2, ttls[0]/2, 10*time.Minute),
 		notified: pick(rng, 0, 70, 100, 100), cutShort: pick(rng, 0, 0, 30), newer: pick(rng, 0, 50, 100), witnessed: pick(rng, 0, 50, 100),
-		old: pick(rng, 0, 0, 0, 100), sharing: pick(rng, 0, 80, 100),
+		sharing: pick(rng, 0, 80, 100),
 	}
 	w.drawQueues()
 	w.tracef("the seed draws %d services, TTLs %v, latency %v, wall skew %v, %d%% of notifications and a snapshot every %d entries",

@@ -41,7 +41,6 @@ const (
 
 const (
 	probeOverdue     = "lease ended by the clocks"
-	probeOldProtocol = "episode: old protocol"
 	probeWrongClocks = "two wrong clocks end the lease of a holder that is cut off"
 )
 
@@ -72,10 +71,6 @@ func (w *World) playEpisode() *World {
 	defer x.stop()
 	e.w, x.episode, x.result, x.Now, x.started = x, e, w.result, w.Now, w.started
 	x.mix = mix{ttls: []time.Duration{4 * sec}, snapshotEntries: 256, latency: w.mix.latency, cutShort: w.mix.cutShort}
-	if e.event == storeStays && chance(w.Source("episode's protocol"), 30) { // its jumps would end the session
-		x.mix.old = 100
-		x.probe(probeOldProtocol)
-	}
 	e.play()
 	w.result = x.result
 	w.Digest.Words(x.Digest.Sum())

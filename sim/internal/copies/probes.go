@@ -39,7 +39,7 @@ func Missing(probes map[string]int) []string {
 		"eviction", "zone drained", "elected as zone", "elected as spread", "invalid command",
 		"idle calls counted", "last copy left", "entry applied without a fetch",
 		probeOverdue, probeWrongClocks, plainJob, oldJob, monotonicJob, longService, holderDies, holderCutOff, holderStays,
-		storeStays, storeRestarts, storeForgets, storeMoves, storeSleeps, probeOldProtocol,
+		storeStays, storeRestarts, storeForgets, storeMoves, storeSleeps,
 		probeNewSession, probeKnownSession, probeLockTaken, probeSharedEntry, probeLostOutcome, probeGivenBack, probeUnclaimed, probeInOrder, probeExhausted,
 	}
 	for _, f := range features() {

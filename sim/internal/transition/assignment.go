@@ -28,14 +28,12 @@ func (s *State) unmet(sc *logpb.Scope) bool {
 
 // reserved reports whether an assignment keeps the rebalancer away from a scope.
 func (s *State) reserved(sc *logpb.Scope) bool {
-	return sc.Assigned != nil &&
-		(s.RulesVersion < coordinatorRules || slices.ContainsFunc(s.Sessions, func(x *logpb.Session) bool { return IsAssignee(x, sc.Assigned) }))
+	return sc.Assigned != nil && slices.ContainsFunc(s.Sessions, func(x *logpb.Session) bool { return IsAssignee(x, sc.Assigned) })
 }
 
 // busy reports whether a session prepares for so many scopes that an assigned one must wait.
 func (s *State) busy(x *logpb.Session) bool {
-	return s.RulesVersion >= coordinatorRules &&
-		len(s.scopesWhere(func(sc *logpb.Scope) bool { return sc.Ask.GetPreparing() == x.Id })) >= core.MaxAssignedPrepares
+	return len(s.scopesWhere(func(sc *logpb.Scope) bool { return sc.Ask.GetPreparing() == x.Id })) >= core.MaxAssignedPrepares
 }
 
 // leads reports whether a coordinator's token is the current one of its scope.
@@ -161,8 +159,8 @@ func (s *Step) checkAskServes(had, sc *logpb.Scope) {
 	}
 	to := a.session(ask.ToSession)
 	// A move that began while the assignee was absent goes on when that returns.
-	moves := ask.Reason == core.AskRebalance && sc.Assigned != nil && (a.RulesVersion < coordinatorRules ||
-		len(s.Outcome.Commands) == 1 && a.reserved(sc) && (fresh || !same(had.Assigned, sc.Assigned)))
+	moves := ask.Reason == core.AskRebalance && sc.Assigned != nil &&
+		len(s.Outcome.Commands) == 1 && a.reserved(sc) && (fresh || !same(had.Assigned, sc.Assigned))
 	astray := ask.Reason == core.AskAssign &&
 		(!a.unmet(sc) || ask.ToMember != sc.Assigned.MemberId || to != nil && !IsAssignee(to, sc.Assigned))
 	if (moves || astray) && len(s.Outcome.Commands) == 1 || moves && !ask.Final && !s.exitsFor(a, sc) {

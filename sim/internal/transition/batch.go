@@ -17,7 +17,7 @@ func (s *Step) checkBatch() {
 	if s.any(func(c *logpb.Command) bool { return c.GetReportSplitBrain() != nil }) {
 		return // its effect depends on the history, which the copies lack
 	}
-	base, err := registry.Restore(s.slimState(), registry.ProtocolVersion+1)
+	base, err := registry.Restore(s.slimState(), NextProtocol)
 	before, earlier := s.Before, &registry.Outcome{}
 	for i := 0; i < len(s.Outcome.Commands) && err == nil; i++ {
 		after, out := s.After, s.Outcome
@@ -78,7 +78,7 @@ func shallowCopy(of *logpb.State) *logpb.State {
 
 // applyFirst applies the entry's first n commands to a copy of base.
 func (s *Step) applyFirst(base *registry.Registry, n int) (*State, *registry.Outcome, error) {
-	g, err := registry.Restore(base.Snapshot(), registry.ProtocolVersion+1)
+	g, err := registry.Restore(base.Snapshot(), NextProtocol)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -154,7 +154,7 @@ func (c *contest) checkRanking(r *core.Record, winner *logpb.Session) {
 	if c.incumbent != nil && want == core.BasisResponsive && c.unresponsive(d.RunnerUp) {
 		over = d.RunnerUp // the load of the incumbent, by which it ranks among these, changes during the entry
 	}
-	if c.Before.RulesVersion >= placementRules && (d.Basis != want || d.RunnerUp != over) {
+	if d.Basis != want || d.RunnerUp != over {
 		c.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for %s with %q, but the basis is %s over %q; it holds {%v}",
 			r.Revision, winner.Id, r.Scope, r.Subject, want, over, c.command)
 	}
@@ -175,7 +175,7 @@ func (s *Step) canTake(x *logpb.Session, sc *logpb.Scope) bool {
 // checkBasis checks what can be said about the recorded basis of any election, also of one that the rule did not decide.
 func (s *Step) checkBasis(r *core.Record) {
 	had, sc, winner := s.Before.scope(r.Scope), s.After.scope(r.Scope), s.After.session(r.Session)
-	if s.Before.RulesVersion < placementRules || sc == nil || winner == nil {
+	if sc == nil || winner == nil {
 		return
 	}
 	d, p, holds := core.DetailsOf(r), sc.Spec.Placement, true

@@ -59,9 +59,7 @@ func (s *Step) checkElection(r *core.Record, led map[uint64]int, leaders map[str
 	}
 	c := contest{Step: s, scope: sc, last: cmp.Or(resigned, had.GetResignedBy()), led: led, leaders: leaders}
 	if s.command.GetKeeper().GetKind() == logpb.KeeperDecision_KIND_NOTE && had.GetLeader() != 0 {
-		if c.incumbent = s.Before.leader(had); !s.modern() { // older rules pass over successors that were late to prepare
-			return
-		}
+		c.incumbent = s.Before.leader(had)
 	}
 	c.check(r, winner)
 }

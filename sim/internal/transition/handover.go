@@ -33,14 +33,14 @@ func (s *Step) canReceive(member, process string, sc *logpb.Scope) bool {
 
 // uncancellable reports whether the handover of a led scope can no longer be cancelled.
 func (s *Step) uncancellable(sc *logpb.Scope) bool {
-	return sc.Ask.GetFinal() || s.modern() && sc.Ask != nil && (s.Before.drained(s.Before.leader(sc)) || s.exiting(sc))
+	return sc.Ask.GetFinal() || sc.Ask != nil && (s.Before.drained(s.Before.leader(sc)) || s.exiting(sc))
 }
 
 func (s *Step) exiting(sc *logpb.Scope) bool { return s.exitsFor(s.Before, sc) }
 
 // exitsFor reports whether the leader of a scope exits because of its pending handover.
 func (s *Step) exitsFor(at *State, sc *logpb.Scope) bool {
-	return sc.Leaving || s.modern() && sc.Ask.Preparing == 0 && at.leader(sc).Labels[registry.ExitsOnHandoverLabel] == "true"
+	return sc.Leaving || sc.Ask.Preparing == 0 && at.leader(sc).Labels[registry.ExitsOnHandoverLabel] == "true"
 }
 
 func (s *Step) transfer(c *logpb.Transfer) {
@@ -82,7 +82,7 @@ func (s *Step) stepIsFull(c *logpb.Transfer, sc *logpb.Scope) bool {
 }
 
 func (s *Step) transferToLeader(c *logpb.Transfer, had, sc *logpb.Scope) {
-	if c.ToSession != 0 || c.Reason != core.AskTransfer || !s.modern() {
+	if c.ToSession != 0 || c.Reason != core.AskTransfer {
 		return
 	}
 	if s.accepted(c.Scope, refusal{s.uncancellable(had), core.CodeConflict}) {
@@ -110,7 +110,7 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 	keepsRoom := s.Before.capacity(to, had) > 0 || c.Reason == core.AskDrain && s.Before.pooled(had) && slices.ContainsFunc(s.Before.Sessions, reportsAny)
 	s.want(ask.CorrelationId == s.command.CorrelationId && ask.Actor == s.command.Actor && ask.Why == s.command.Why &&
 		(c.ToProcess != "" || ask.ToSession == c.ToSession || keepsRoom) && ask.SinceNs == s.WallNs &&
-		ask.Named == (s.modern() && c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
+		ask.Named == (c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
 	if ids := s.Before.sessionsOf(c.ToMember); len(ids) == 1 && !ask.Final {
 		x := s.Before.session(uint64(ids[0]))
 		s.want(ask.Preparing == x.Id == x.Prepares, c.Scope, "must wait for the successor if and only if that prepares: {%v}", ask)
@@ -125,9 +125,8 @@ func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
 	b, some, all := s.Before, false, true
 	strangers := s.heirs(b, had)
 	for _, x := range b.Sessions {
-		follows := (b.relieves(x, had) || b.RulesVersion >= shardRules && len(strangers) == 0 && x.Id != had.Leader) && s.canFollow(x, had)
-		missed := b.RulesVersion < policyRules && x.OpenedAt == s.After.Revision // those rules can miss a session of the same entry
-		some, all = some || follows && !x.Noted && !missed, all && (!follows || x.Prepares)
+		follows := (b.relieves(x, had) || len(strangers) == 0 && x.Id != had.Leader) && s.canFollow(x, had)
+		some, all = some || follows && !x.Noted, all && (!follows || x.Prepares)
 		s.want(follows || x.Id != ask.Preparing, had.Spec.Id, "waits for session %d, which cannot follow", x.Id)
 	}
 	s.want(!some || !all || b.Forming || had.Lease != nil || ask.Preparing != 0, had.Spec.Id, "does not let the successor prepare: {%v}", ask)
@@ -163,7 +162,7 @@ func (s *Step) checkPassedOver(had *logpb.Scope) {
 	}
 	s.want(sc.GetAsk().GetPreparing() != had.Ask.Preparing, id, "still waits for a successor that did not prepare for %s", id)
 	s.want(sc.GetAsk().GetReason() != core.AskRebalance, id, "rebalances %s to another successor than was planned", id)
-	s.want(!s.modern() || sc.GetAsk() != nil || held(sc.GetHold().GetRetryAfter(), s.WallNs), id, "lets the failed handover of %s be retried at once", id)
+	s.want(sc.GetAsk() != nil || held(sc.GetHold().GetRetryAfter(), s.WallNs), id, "lets the failed handover of %s be retried at once", id)
 }
 
 // checkDeadline checks that a leader has at most the time that a command allows, and at least the time that it had
@@ -174,7 +173,7 @@ func (s *Step) checkDeadline(had, sc *logpb.Scope, within *int64) {
 		within = s.After.drainWithin(s.Before.leader(had))
 	}
 	switch {
-	case ask == nil || !s.modern():
+	case ask == nil:
 	case had.Ask.GetFinal() || within != nil && *within == 0:
 		s.want(ask.Final, id, "did not tell the leader to release %s at once", id)
 	case within == nil:
@@ -197,7 +196,7 @@ func (s *Step) cancel(c *logpb.CancelTransfer) {
 		return
 	}
 	s.want(sc.GetAsk() == nil && sc.GetFence() == had.Fence, c.Scope, "did not cancel the handover")
-	s.want(!s.modern() || held(sc.GetHold().GetRebalanceAfter(), s.WallNs), c.Scope, "lets rebalancing undo it at once")
+	s.want(held(sc.GetHold().GetRebalanceAfter(), s.WallNs), c.Scope, "lets rebalancing undo it at once")
 }
 
 func (s *Step) cordon(c *logpb.Cordon) {
@@ -222,7 +221,7 @@ func (s *Step) cordon(c *logpb.Cordon) {
 // afterCordon returns what a cordon leaves of a request. A successor that it excludes has only the default time left to prepare.
 func (s *Step) afterCordon(ask *logpb.Ask) *logpb.Ask {
 	x := s.Before.session(ask.GetPreparing())
-	if x == nil || s.Before.RulesVersion < slowLoadRules || s.Before.excluded(x) || !s.After.excluded(x) {
+	if x == nil || s.Before.excluded(x) || !s.After.excluded(x) {
 		return ask
 	}
 	ask = proto.CloneOf(ask)
@@ -309,7 +308,7 @@ func (s *Step) resign(c *logpb.Resign) {
 func (s *Step) checkSuccessor(had, sc *logpb.Scope) {
 	id := had.Spec.Id
 	s.want(retiring(had) == (sc == nil), id, "must remove %s if and only if it was being retired", id)
-	if sc.GetLeader() == 0 || !s.modern() {
+	if sc.GetLeader() == 0 {
 		return
 	}
 	s.checkAssigneeFollows(had, sc)

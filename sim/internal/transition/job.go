@@ -16,10 +16,6 @@ import (
 )
 
 const (
-	// jobRules is the first protocol version that keeps the state of each key.
-	jobRules = 5
-	// traceRules is the first that traces runs, elects a job's callers in turn, and lets each copy judge by its own date.
-	traceRules = 6
 	// aheadSeconds is how long before its start a period may be recorded and still supersede others.
 	aheadSeconds = 60
 
@@ -32,7 +28,7 @@ func (s *State) job(scope string) *logpb.Job {
 
 // runProtects reports whether only an operator or a lost lease may end the leadership of a scope.
 func (s *State) runProtects(scope string) bool {
-	return s.RulesVersion >= jobRules && s.job(scope).GetLastRun().GetResult() == running
+	return s.job(scope).GetLastRun().GetResult() == running
 }
 
 func (s *State) horizon(scope string) uint64 {
@@ -57,7 +53,7 @@ func keyOf(j *logpb.Job, key string, p *logpb.Period) *logpb.JobKey {
 func startOf(p *logpb.Period) int64 { return p.StartS*int64(time.Second) + int64(p.StartNs) }
 
 func (s *Step) superseded(j *logpb.Job, p *logpb.Period) bool {
-	ownDates := s.Before.RulesVersion >= traceRules && s.Before.ClusterId == core.DirectCluster
+	ownDates := s.Before.ClusterId == core.DirectCluster
 	later, earlier := 0, 0
 	for _, k := range j.GetKeys() {
 		switch {
@@ -115,7 +111,7 @@ func (s *Step) checkJobs() {
 		size += proto.Size(j)
 		sc, run := s.After.scope(j.Scope), j.LastRun
 		s.sound(run.GetResult() != running || sc.GetLeader() != 0 && sc.Fence == run.Fence, j.Scope, "a run of %s has outlived its leadership", j.Scope)
-		if j != s.Before.job(j.Scope) && s.Before.RulesVersion >= jobRules && len(j.Completed) == 0 {
+		if j != s.Before.job(j.Scope) && len(j.Completed) == 0 {
 			named := len(slices.DeleteFunc(keysOf(j), func(k *logpb.JobKey) bool { return k.Period != nil }))
 			s.sound(named <= cmp.Or(s.Limits.JobKeys, core.MaxJobKeys), j.Scope, "job %s has %d named keys", j.Scope, named)
 		}
@@ -125,7 +121,7 @@ func (s *Step) checkJobs() {
 		if s.Before.runProtects(had.Scope) {
 			s.checkUndisturbed(had)
 		}
-		if !same(had, s.After.job(had.Scope)) && s.Before.RulesVersion >= jobRules && s.recordFor(had.Scope, core.ReasonScopeRetired) == nil {
+		if !same(had, s.After.job(had.Scope)) && s.recordFor(had.Scope, core.ReasonScopeRetired) == nil {
 			s.checkKeysKept(had)
 		}
 		s.checkTraced(had.Scope, had.LastRun, s.After.job(had.Scope).GetLastRun())
@@ -134,7 +130,7 @@ func (s *Step) checkJobs() {
 
 // checkTraced checks that the entry that gives a run a result also has a record that says so.
 func (s *Step) checkTraced(scope string, had, run *logpb.Run) {
-	if had == nil || run == nil || had.Fence != run.Fence || had.Result == run.Result || s.Before.RulesVersion < traceRules {
+	if had == nil || run == nil || had.Fence != run.Fence || had.Result == run.Result {
 		return
 	}
 	want := core.RunDetails{
@@ -203,11 +199,11 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 		s.want(s.code() != core.CodeOK && same(had.GetLastRun(), now.GetLastRun()), id, "should have begun no run")
 		return
 	}
-	repeated, verdict, detailed := had.GetLastRun().GetFence() == c.Fence, s.verdict(c), b.RulesVersion >= jobRules
+	repeated, verdict := had.GetLastRun().GetFence() == c.Fence, s.verdict(c)
 	if !s.accepted(id,
 		refusal{sc.GetLeader() != c.Session || sc.Fence != c.Fence, core.CodeNotLeader},
 		refusal{repeated && had.LastRun.Key != c.Key, core.CodeConflict},
-		refusal{detailed && !repeated && verdict == core.KeyDue && sc.GetAsk() != nil, core.CodeNotLeader},
+		refusal{!repeated && verdict == core.KeyDue && sc.GetAsk() != nil, core.CodeNotLeader},
 	) {
 		s.want(same(had, now), id, "was refused, but changed the job")
 		return
@@ -215,7 +211,7 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 	if repeated {
 		verdict = core.KeyDue
 	}
-	s.promise(s.result.Completed == (verdict != core.KeyDue) && (!detailed || s.result.Verdict == verdict),
+	s.promise(s.result.Completed == (verdict != core.KeyDue) && s.result.Verdict == verdict,
 		check.RunOnceProperty, id, "answered {%v} for a key that is %s", s.result, verdict)
 	if repeated || verdict != core.KeyDue {
 		s.want(same(had, now), id, "began no run, but changed the job")
@@ -230,16 +226,13 @@ func (s *Step) checkBegun(c *logpb.BeginRun) {
 	had, now := b.job(id), s.After.job(id)
 	begun := &logpb.Run{
 		Key: c.Key, MemberId: b.session(c.Session).MemberId, Fence: c.Fence, Result: running, StartedNs: s.WallNs, Period: c.Period, MaxRunNs: c.MaxRunNs,
-	}
-	if b.RulesVersion >= traceRules {
-		begun.Process, begun.Attempt = b.session(c.Session).Process, s.result.Attempts
+		Process: b.session(c.Session).Process, Attempt: s.result.Attempts,
 	}
 	s.want(proto.Equal(now.GetLastRun(), begun) && now.PeriodNs == c.PeriodNs && now.OverdueAfterNs == c.OverdueAfterNs, id, "left the run {%v}", now.GetLastRun())
 	s.want(same(now.GetEarlierSuccess(), lastSuccess(had)), id, "lost the job's last success")
-	if k, attempts := keyOf(now, c.Key, c.Period), keyOf(had, c.Key, c.Period).GetAttempts()+1; b.RulesVersion >= jobRules {
-		s.want(k.GetResult() == running && k.Attempts == attempts && s.result.Attempts == attempts && k.Revision == s.After.Revision,
-			id, "left the key {%v} in attempt %d", k, attempts)
-	}
+	k, attempts := keyOf(now, c.Key, c.Period), keyOf(had, c.Key, c.Period).GetAttempts()+1
+	s.want(k.GetResult() == running && k.Attempts == attempts && s.result.Attempts == attempts && k.Revision == s.After.Revision,
+		id, "left the key {%v} in attempt %d", k, attempts)
 }
 
 func lastSuccess(j *logpb.Job) *logpb.Run {

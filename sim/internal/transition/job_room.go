@@ -20,9 +20,6 @@ const (
 
 // checkJobRoom checks that jobs keep their limits, and lose keys only at a limit and in the documented order.
 func (s *Step) checkJobRoom() {
-	if s.Before.RulesVersion < jobRules {
-		return
-	}
 	for _, j := range s.After.Jobs {
 		if j != s.Before.job(j.Scope) {
 			s.checkSchedules(j)

@@ -11,9 +11,6 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// TakeRules is the first protocol version in which one command takes a scope, and an unstarted run returns its attempt.
-const TakeRules = 8
-
 // take checks a candidacy that lasts for one election, and begins a run if it wins.
 func (s *Step) take(c *logpb.Stand) {
 	b, id := s.Before, c.Selector.Id

@@ -16,7 +16,7 @@ func waits(sc *logpb.Scope, member string) bool {
 // checkLeaseFollows checks that the Kubernetes Lease of a changed scope shows its leadership, under a new version.
 func (s *Step) checkLeaseFollows(had, sc *logpb.Scope) {
 	id, l, before := sc.Spec.Id, sc.Lease, had.GetLease()
-	s.sound((l != nil) == (isLease(id) && s.After.RulesVersion >= modernRules), id, "%s must have a Lease if and only if its id says so", id)
+	s.sound((l != nil) == isLease(id), id, "%s must have a Lease if and only if its id says so", id)
 	if l == nil {
 		return
 	}
@@ -69,7 +69,7 @@ func (s *Step) writeLease(c *logpb.WriteLease) {
 	s.want(!takes || l.GetElector() && l.Holder.MemberId == c.MemberId && l.Holder.Identity == c.Identity && l.TtlNs == c.TtlNs &&
 		sc.Leader >= s.Before.NextSession, id, "left the Lease {%v}", l)
 	holder, renewals := s.After.leader(sc), s.Before.session(sc.GetLeader()).GetRenewals()
-	renews := (takes || c.Action == logpb.WriteLease_ACTION_RENEW) && s.Before.RulesVersion >= renewingRules
+	renews := takes || c.Action == logpb.WriteLease_ACTION_RENEW
 	if renews {
 		renewals++
 	}

@@ -20,7 +20,6 @@ const day = 24 * time.Hour
 
 func (q queries) jobs() {
 	a, listing := q.After, q.g.ListJobs()
-	q.answer("KeepsJobKeys", q.g.KeepsJobKeys(), a.RulesVersion >= jobRules)
 	q.answer("the number of jobs", listing.Len(), len(a.Jobs))
 	if len(a.Jobs) == 0 {
 		return

@@ -28,7 +28,6 @@ func (s *Step) checkAudit() {
 	s.sound(a.NextAuditSeq == b.NextAuditSeq+uint64(len(s.Outcome.Records)), "", "the audit trail has not grown by the entry's records")
 	for i, r := range s.Outcome.Records {
 		s.sound(r.Seq == b.NextAuditSeq+uint64(i) && r.Ordinal == uint32(len(s.earlier.Records)+i+1) || a.JumpedTo != b.JumpedTo, r.Scope, "{%v} is out of order", r)
-		s.sound(a.RulesVersion >= traceRules || core.DetailsOf(r).Run == core.RunDetails{}, r.Scope, "{%v} describes a run, which older nodes would not", r)
 		if len(s.Outcome.Commands) != 1 {
 			continue
 		}

@@ -38,10 +38,10 @@ func (s *Step) checkRequestKept(had, sc *logpb.Scope) {
 		want(cancels, check.KeptRequestProperty, "drops a request that nobody cancelled")
 	case ask.Final:
 		want(requests || was.UntilNs != 0 && was.UntilNs <= s.WallNs, check.KeptRequestProperty, "evicts a leader before its deadline")
-	case s.modern() && !cancels:
+	case !cancels:
 		want(was.UntilNs == 0 || ask.UntilNs != 0 && ask.UntilNs <= was.UntilNs, check.OrderlyHandOverProperty, "extends a deadline")
 	}
-	if s.modern() && !cancels && was.GetToMember() != "" && ask != nil && (ask.Reason == was.Reason || !sc.Leaving) && ask.SinceNs == was.SinceNs {
+	if !cancels && was.GetToMember() != "" && ask != nil && (ask.Reason == was.Reason || !sc.Leaving) && ask.SinceNs == was.SinceNs {
 		want(ask.ToMember != "" || retiring(sc), check.OrderlyHandOverProperty, "forgets the successor")
 	}
 }
@@ -53,7 +53,7 @@ func (s *Step) promised(ask *logpb.Ask, x *logpb.Session) bool {
 
 // preferable reports whether the placement policy has no reason to skip a session for a scope that was resigned.
 func (s *Step) preferable(x *logpb.Session, sc *logpb.Scope) bool {
-	return s.healthyAt(s.After, x, sc) && (!s.After.byPolicy(sc) || !x.Resumed || s.age(x) >= core.ColdStart)
+	return s.healthyAt(s.After, x, sc) && (!s.After.pooled(sc) || !x.Resumed || s.age(x) >= core.ColdStart)
 }
 
 // checkHandedOver checks who follows a leader that has resigned on request. That is the named member if it is responsive,

@@ -45,7 +45,7 @@ func (s *Step) checkDemands(stands ...*logpb.Stand) {
 		case had == nil:
 			s.want(sc != nil && Selects(st.Selector, sc.Spec) && sc.DeclaredBy == s.command.Quota.GetMemberId(), id, "did not declare %s", id)
 			leader := s.After.leader(sc)
-			s.want(sc.GetOnDemand() == (s.modern() && (leader == nil || names(leader, id))), id, "declared {%v}", sc)
+			s.want(sc.GetOnDemand() == (leader == nil || names(leader, id)), id, "declared {%v}", sc)
 		}
 	}
 }

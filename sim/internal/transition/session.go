@@ -142,7 +142,7 @@ func (s *Step) checkFastFailover(id uint64) {
 			continue
 		}
 		postponed := s.paced() && b.pooled(sc) && s.mayHaveUsedLimit(name)
-		s.want(!may || postponed || !s.modern() || !slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
+		s.want(!may || postponed || !slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
 			return x.Id != id && x.Id != sc.ResignedBy && !x.Noted && b.eligible(x, sc) && s.hasRoom(s.After, x, sc) && s.hasRoom(b, x, sc)
 		}), name, "left the fast scope %s with an unresponsive leader", name)
 	}

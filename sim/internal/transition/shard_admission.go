@@ -53,7 +53,7 @@ func (c *contest) wantedMore(x, y *logpb.Session) bool {
 // checkContained checks that a shard does not go to a worker that is paused, may hang or has just died, while a healthy one has room.
 func (c *contest) checkContained(x *logpb.Session) {
 	sc := c.scope
-	if !c.After.byPolicy(sc) || c.mayWait() || c.Before.scope(sc.Spec.Id).GetAwaitsRetry() || !c.anyAble(c.entitled) {
+	if !c.After.pooled(sc) || c.mayWait() || c.Before.scope(sc.Spec.Id).GetAwaitsRetry() || !c.anyAble(c.entitled) {
 		return
 	}
 	few := !c.After.overAThird(sc, func(o *logpb.Session) bool { return !c.healthy(o, sc, c.holding(o)) })
@@ -103,12 +103,9 @@ func (s *Step) checkHeirsShare(had, sc *logpb.Scope) {
 // keepsLoading reports whether a shard is being opened by a worker that has opened another.
 func (s *State) keepsLoading(sc *logpb.Scope) bool {
 	x := s.leader(sc)
-	return sc.Opening && s.byPolicy(sc) && (x.HasOpened || x.SlowestOpenNs != 0 ||
+	return sc.Opening && s.pooled(sc) && (x.HasOpened || x.SlowestOpenNs != 0 ||
 		slices.ContainsFunc(s.Scopes, func(o *logpb.Scope) bool { return o.Leader == x.Id && sameSet(o, sc) && !o.Opening }))
 }
-
-// slowLoadRules is the first protocol version in which surplus loads move, and sessions state their time to prepare.
-const slowLoadRules = 10
 
 // fillShare reports whether such other unopened shards of the same leader and set amount to that leader's fair share.
 func (s *State) fillShare(sc *logpb.Scope, such func(*logpb.Scope) bool) bool {
@@ -119,8 +116,7 @@ func (s *State) fillShare(sc *logpb.Scope, such func(*logpb.Scope) bool) bool {
 	others := s.countShards(func(o *logpb.Scope) bool {
 		return o.Fence != sc.Fence && o.Leader == sc.Leader && o.Opening && sameSet(o, sc) && such(o)
 	})
-	return s.RulesVersion >= slowLoadRules &&
-		others*weights >= int(s.leader(sc).Weight)*s.countShards(func(o *logpb.Scope) bool { return sameSet(o, sc) })
+	return others*weights >= int(s.leader(sc).Weight)*s.countShards(func(o *logpb.Scope) bool { return sameSet(o, sc) })
 }
 
 // refusesToMoveLoad reports whether rebalancing must not begin to move a shard, because it is being opened.
@@ -130,14 +126,11 @@ func (s *State) refusesToMoveLoad(sc *logpb.Scope) bool {
 
 // protectsLoad is like refusesToMoveLoad, but lets a move go on that has begun.
 func (s *State) protectsLoad(sc *logpb.Scope) bool {
-	return s.refusesToMoveLoad(sc) && (sc.Ask == nil || s.RulesVersion < slowLoadRules)
+	return s.refusesToMoveLoad(sc) && sc.Ask == nil
 }
 
 // timeToPrepare returns how long a session may prepare for a led scope.
 func (s *State) timeToPrepare(x *logpb.Session, sc *logpb.Scope) int64 {
-	if s.RulesVersion < slowLoadRules {
-		return int64(core.MaxPrepare)
-	}
 	stated := int64(core.PrepareTimeoutOf(x.GetLabels()))
 	if within := s.drainWithin(s.leader(sc)); within != nil {
 		return min(stated, max(*within, int64(core.MaxPrepare)))

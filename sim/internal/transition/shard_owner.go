@@ -38,7 +38,7 @@ func (s *Step) servedUntilOutage(x *logpb.Session, had *logpb.Scope) bool {
 // checkAbsentOwnerKept checks that a shard remembers its former owner while it is balanced among other processes.
 func (s *Step) checkAbsentOwnerKept(had, sc *logpb.Scope) {
 	from, to, reason := s.After.leader(had), s.After.session(receiver(had)), had.Ask.GetReason()
-	if s.Before.RulesVersion < ReportRules || len(s.Outcome.Commands) != 1 || s.Outcome.Commands[0].GetResign() == nil ||
+	if len(s.Outcome.Commands) != 1 || s.Outcome.Commands[0].GetResign() == nil ||
 		reason != core.AskRebalance && reason != core.AskAssign || from == nil || to == nil {
 		return
 	}

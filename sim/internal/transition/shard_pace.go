@@ -10,16 +10,13 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// PacedRules is the first protocol version in which an entry limits its work on pooled shards.
-const PacedRules = 9
-
 // shardWork counts what the commands of an entry have done towards its limit.
 type shardWork struct {
 	expiries, elections int
 	waits               int // the most elections that can have ended in a wait, which a later command may have ended
 }
 
-func (s *Step) paced() bool { return s.MaxShards != nil && s.Before.RulesVersion >= PacedRules }
+func (s *Step) paced() bool { return s.MaxShards != nil }
 
 // inBatch reports whether the command elects queued shards.
 func (s *Step) inBatch() bool { return s.paced() && s.command.GetElect() != nil }
@@ -86,7 +83,7 @@ func (s *Step) staysPooled(sc *logpb.Scope) bool {
 // it has a responsive candidate and waits for nothing.
 func (s *Step) skipsElection(had, sc *logpb.Scope) bool {
 	b, a := s.Before, s.After
-	if sc.Leader != 0 || b.Forming || a.Forming || s.Limits.Elections != 0 || a.RulesVersion < PacedRules || sc.WaitingSinceNs != 0 || sc.AwaitsRetry {
+	if sc.Leader != 0 || b.Forming || a.Forming || s.Limits.Elections != 0 || sc.WaitingSinceNs != 0 || sc.AwaitsRetry {
 		return false
 	}
 	due := had == nil || had.Leader != 0 || slices.Contains(s.command.GetElect().GetScopes(), sc.Spec.Id)

@@ -21,7 +21,7 @@ func (s *Step) checkReports() {
 			opening = reports(s.After.leader(sc), sc)
 		default:
 			opening = had.Opening && !s.reported(had)
-			s.want(opening == had.Opening || !s.Before.byPolicy(had) || s.After.leader(sc).HasOpened, sc.Spec.Id, "forgets that a worker has opened a shard")
+			s.want(opening == had.Opening || !s.Before.pooled(had) || s.After.leader(sc).HasOpened, sc.Spec.Id, "forgets that a worker has opened a shard")
 		}
 		s.want(sc.Opening == opening, sc.Spec.Id, "is wrong about whether %s is open", sc.Spec.Id)
 		s.want(sc.Leader == 0 || opening || !sc.OpenFailed, sc.Spec.Id, "still takes %s for broken", sc.Spec.Id)
@@ -45,11 +45,11 @@ func (s *Step) checkFailures(c *logpb.Resign) {
 	}
 }
 
-// failsAt reports whether a worker is the first that gives a shard up unopened and unasked or, in protocol 8, cannot prepare for it.
+// failsAt reports whether a worker is the first that gives a shard up unopened and unasked.
 // A late renewal counts only if it is the second in a row.
 func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
 	if sc.Ask.GetPreparing() == c.Session {
-		return s.Before.RulesVersion < policyRules && slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
+		return false
 	}
 	if c.Lapsed {
 		return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && s.lapsesAgain(sc)

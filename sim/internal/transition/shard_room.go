@@ -12,11 +12,8 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// shardRules is the first protocol version with capacities, steps, former owners and shutdowns.
-const shardRules = 7
-
 func (s *State) isShard(sc *logpb.Scope) bool {
-	return s.RulesVersion >= shardRules && sc.Spec.Kind == core.KindShard
+	return sc.Spec.Kind == core.KindShard
 }
 
 // pooled reports whether a scope is a shard that no session names.
@@ -64,7 +61,7 @@ func MayWait(at *State, sc *logpb.Scope) bool {
 func (s *Step) checkCapacities() {
 	for _, x := range s.After.Sessions {
 		most := core.CapacityOf(x.Labels)
-		if most == 0 || s.Before.RulesVersion < shardRules {
+		if most == 0 {
 			continue
 		}
 		loaded := func(sc *logpb.Scope) bool { return sc.Leader == x.Id || sc.Ask.GetPreparing() == x.Id }
@@ -92,7 +89,7 @@ func (c *contest) atCapacity(x *logpb.Session) bool {
 func (c *contest) roomIsUnclear() bool {
 	limited := func(id uint64) bool {
 		x := c.After.session(id)
-		return c.After.capacity(x, c.scope) > 0 || reports(x, c.scope) || x != nil && c.After.byPolicy(c.scope)
+		return c.After.capacity(x, c.scope) > 0 || reports(x, c.scope) || x != nil && c.After.pooled(c.scope)
 	}
 	return slices.ContainsFunc(c.Before.Scopes, func(had *logpb.Scope) bool {
 		sc := c.After.scope(had.Spec.Id)

@@ -10,9 +10,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// ReportRules is the first protocol version with reports of opened shards, deadlines for vacancies, and loads by set.
-const ReportRules = 8
-
 // OwedShards lists the vacant shards that have a responsive candidate with room, unless elections wait for earlier leases.
 func OwedShards(at *State, limits registry.Limits) (owed []*logpb.Scope) {
 	s := &Step{After: at, Limits: limits}
@@ -75,5 +72,5 @@ func (s *Step) checkWait(had, sc *logpb.Scope) {
 
 // awaitsResponse reports whether a session cannot be elected for a shard, because it is marked unresponsive.
 func (s *State) awaitsResponse(x *logpb.Session, sc *logpb.Scope) bool {
-	return x.Noted && s.RulesVersion >= ReportRules && s.pooled(sc)
+	return x.Noted && s.pooled(sc)
 }

@@ -11,11 +11,6 @@ import (
 
 // This file reads the facts about workers from the state.
 
-// policyRules is the first protocol version that places shards as docs/build/placement.md says.
-const policyRules = 9
-
-func (s *State) byPolicy(sc *logpb.Scope) bool { return s.RulesVersion >= policyRules && s.pooled(sc) }
-
 // FirstStep is how many shards of a set a worker gets before it has opened one.
 const FirstStep = 2
 
@@ -39,7 +34,6 @@ func reportsAny(x *logpb.Session) bool {
 // holding counts the shards of one set that a session serves, and those that it is opening or is about to get.
 type holding struct {
 	open, pending int
-	stalled       bool // a load has taken so long that operators are told
 }
 
 func (h holding) with(x *logpb.Session, leader, receiver uint64, opening bool) holding {
@@ -60,7 +54,6 @@ func (s *Step) holdingAt(at *State, x *logpb.Session, sc *logpb.Scope) (h holdin
 	for _, o := range at.Scopes {
 		if sameSet(o, sc) {
 			h = h.with(x, o.Leader, receiver(o), o.Opening)
-			h.stalled = h.stalled || o.Leader == x.Id && longUnopened(o, s.WallNs)
 		}
 	}
 	return h
@@ -82,11 +75,11 @@ func (s *Step) troubled(x *logpb.Session) bool {
 	})
 }
 
-// healthy reports whether nothing suggests that a session cannot open a shard. Protocol 8 also doubts a slow worker.
+// healthy reports whether nothing suggests that a session cannot open a shard.
 func (s *Step) healthy(x *logpb.Session, sc *logpb.Scope, h holding) bool {
 	unprepared := x.Unprepared || s.Before.session(x.Id).GetUnprepared()
 	return !reports(x, sc) ||
-		!s.troubled(x) && (h.open > 0 || h.pending < FirstStep && !unprepared) && (!h.stalled || s.Before.RulesVersion >= policyRules)
+		!s.troubled(x) && (h.open > 0 || h.pending < FirstStep && !unprepared)
 }
 
 // healthyAt is like healthy for a move, which also waits for the end of an earlier session. It is true unless the scope is pooled.
@@ -129,7 +122,7 @@ func (s *State) atLimit(x *logpb.Session, sc *logpb.Scope, has int) bool {
 	for _, o := range s.workers(sc) {
 		weights += int(o.Weight)
 	}
-	return has > 0 && s.byPolicy(sc) && (has+1)*weights > 2*int(x.Weight)*s.countShards(func(o *logpb.Scope) bool { return sameSet(o, sc) })
+	return has > 0 && s.pooled(sc) && (has+1)*weights > 2*int(x.Weight)*s.countShards(func(o *logpb.Scope) bool { return sameSet(o, sc) })
 }
 
 // holding is like [Step.holdingAt], at this point of the entry.
@@ -144,7 +137,6 @@ func (c *contest) holding(x *logpb.Session) (h holding) {
 		_, changed := c.leaders[had.Spec.Id]
 		if stillLed := c.incumbent != nil && had.Spec.Id == c.scope.Spec.Id; (!changed || stillLed) && sameSet(had, c.scope) {
 			h = h.with(x, had.Leader, receiver(had), had.Opening && !c.reported(had))
-			h.stalled = h.stalled || had.Leader == x.Id && longUnopened(had, c.WallNs)
 		}
 	}
 	return h
@@ -163,7 +155,7 @@ func includes(all []*logpb.Leadership, sc *logpb.Scope) bool {
 
 // share counts the shards of the set that a session would lead with this one. It is 0 unless the scope is balanced by set.
 func (c *contest) share(x *logpb.Session) int {
-	if c.After.RulesVersion < ReportRules || !c.After.pooled(c.scope) || SetOf(c.scope.Spec) == "" {
+	if !c.After.pooled(c.scope) || SetOf(c.scope.Spec) == "" {
 		return 0
 	}
 	n := 1

@@ -46,7 +46,7 @@ func (s *Step) checkVacant(sc *logpb.Scope) {
 func (s *Step) fillable(at *State, sc *logpb.Scope) bool {
 	return sc != nil && sc.Leader == 0 && !at.Forming &&
 		slices.ContainsFunc(at.Sessions, func(x *logpb.Session) bool {
-			return at.eligible(x, sc) && s.hasRoom(at, x, sc) && (!x.Noted || at.RulesVersion < ReportRules || !at.isShard(sc))
+			return at.eligible(x, sc) && s.hasRoom(at, x, sc) && (!x.Noted || !at.isShard(sc))
 		})
 }
 
@@ -152,7 +152,7 @@ func (s *Step) checkEnded(x *logpb.Session) {
 			c.GetWriteLease() != nil && len(x.Stands) == 0
 	}), "", "session %d has ended without a cause", x.Id)
 	for _, sc := range s.After.Scopes {
-		s.sound(!s.modern() || !slices.Contains(sc.Rests, x.Id), sc.Spec.Id, "a back-off has outlived session %d", x.Id)
+		s.sound(!slices.Contains(sc.Rests, x.Id), sc.Spec.Id, "a back-off has outlived session %d", x.Id)
 	}
 }
 

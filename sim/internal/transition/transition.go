@@ -16,11 +16,9 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// modernRules is the first protocol version whose rules for handovers and Leases are checked in detail.
-const modernRules = 4
-
-// renewingRules is the first protocol version in which a write to a Lease renews the holder's session.
-const renewingRules = 5
+// NextProtocol is the simulated protocol version after this build's. It has no rule of its own, which is enough to test how a
+// version is announced, activated and refused.
+const NextProtocol = registry.ProtocolVersion + 1
 
 // Fail reports a broken promise. The scope may be empty.
 type Fail func(p check.Property, scope, format string, args ...any)
@@ -42,8 +40,12 @@ type Step struct {
 	work    *shardWork // shared by the parts of an entry
 }
 
-// Check checks the step.
+// Check checks the step. The rules of protocols that are only replayed are left to the recorded logs.
 func (s *Step) Check() {
+	if s.Before.RulesVersion < registry.ProtocolVersion {
+		s.checkVersions()
+		return
+	}
 	s.work = cmp.Or(s.work, &shardWork{})
 	s.checkState()
 	s.checkOrphans()
@@ -145,8 +147,6 @@ func (s *Step) checkCommand() {
 }
 
 func (s *Step) code() core.Code { return core.Code(s.result.Code) }
-
-func (s *Step) modern() bool { return s.Before.RulesVersion >= modernRules }
 
 // want reports the command unless a condition holds.
 func (s *Step) want(holds bool, scope, format string, args ...any) {

@@ -8,9 +8,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// vacancyRules is the protocol from which the registry knows failed services and locks.
-const vacancyRules = 10
-
 // serviceFailed reports whether the entry's only command says that the work of a scope's leader has failed, and that work was
 // neither a lock nor a run.
 func (s *Step) serviceFailed(had *logpb.Scope) bool {
@@ -22,7 +19,7 @@ func (s *Step) serviceFailed(had *logpb.Scope) bool {
 // checkFailureRecord checks that exactly the failures of services are recorded, and that they leave no scope idle.
 func (s *Step) checkFailureRecord(r *core.Record) {
 	failed := core.EventKind(r.Kind).EndsLeadership() && s.serviceFailed(s.Before.scope(r.Scope))
-	if failed != core.DetailsOf(r).WorkFailed || failed && s.After.RulesVersion < vacancyRules {
+	if failed != core.DetailsOf(r).WorkFailed {
 		s.Fail(check.TrueVacancyProperty, r.Scope, "{%v} is wrong about failed work, after {%v}", r, s.Outcome.Commands[0])
 	}
 	if sc := s.After.scope(r.Scope); failed && sc.GetOnDemand() && sc.Leader == 0 && !sc.Abandoned {
@@ -41,7 +38,7 @@ func (s *Step) checkLockMark(had, sc *logpb.Scope) {
 			want = s.wonAsLock(r)
 		}
 	}
-	if sc.Lock != (want && sc.OnDemand && s.After.RulesVersion >= vacancyRules) {
+	if sc.Lock != (want && sc.OnDemand) {
 		s.Fail(check.TrueVacancyProperty, sc.Spec.Id, "revision %d turns {%v} into {%v}, which is wrong about a lock", s.After.Revision, had, sc)
 	}
 }

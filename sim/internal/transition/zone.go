@@ -13,13 +13,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// placementRules is the first protocol version with process names, assignments, zones and the reasons of elections.
-const placementRules = 5
-
-// coordinatorRules is the first protocol version with families by path, bounded preparations and absent assignees that
-// reserve nothing.
-const coordinatorRules = 6
-
 // Zone returns the zone of a session under a placement. It is empty if the session has none.
 func Zone(x *logpb.Session, p *logpb.Placement) string { return x.GetLabels()[p.GetLabel()] }
 
@@ -54,14 +47,11 @@ func noWorse(x, leader *logpb.Session, sc *logpb.Scope) bool {
 func (s *State) sameFamily(a, b *logpb.ScopeSpec) bool {
 	return a.Placement.GetSpread() && b.Placement.GetSpread() && a.Placement.Label == b.Placement.Label &&
 		a.Kind == b.Kind && a.Labels[core.LabelNamespace] == b.Labels[core.LabelNamespace] &&
-		(s.RulesVersion < coordinatorRules || a.Labels[core.LabelNamespace] != "" || path.Dir(a.Id) == path.Dir(b.Id))
+		(a.Labels[core.LabelNamespace] != "" || path.Dir(a.Id) == path.Dir(b.Id))
 }
 
 // checkResponsiveSince checks the time from which a session's stability counts: its opening, or the end of a silence.
 func (s *Step) checkResponsiveSince() {
-	if s.Before.RulesVersion < placementRules {
-		return
-	}
 	for _, x := range s.After.Sessions {
 		had := s.Before.session(x.Id)
 		restarts := had == nil || had.Noted && !x.Noted

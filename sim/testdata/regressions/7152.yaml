@@ -7,7 +7,7 @@ resources: 2
 subscribers: 2
 spares: 5
 electors: 2
-firstProtocol: 4
+firstProtocol: 0
 duration: 40s
 quiet: 12s
 ttl: 2s
