@@ -1,12 +1,10 @@
 package peers
 
 import (
-	"crypto/tls"
 	"errors"
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 )
@@ -49,29 +47,6 @@ func TestFetchAudit(t *testing.T) {
 		server.peers.SetNodes(nil, []core.NodeID{client.id})
 		if records, err := fetch(7); len(records) != 0 || err == nil {
 			t.Errorf("a removed node got %v, %v", records, err)
-		}
-	})
-}
-
-// Release 0.2 offers only Protocol. It must never get a request that it would take for a message.
-func TestFetchAuditFromAnOlderNode(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		w := inMemory(t)
-		a := authority(t, testCluster)
-		l := w.listen("127.0.0.1:0")
-		defer l.Close()
-		config, handshake := load(t, nodeFiles(t, a, "old")).Server(transport.Required, Protocol), make(chan error, 1)
-		go func() {
-			conn, err := l.Accept()
-			if err == nil {
-				err = tls.Server(conn, config).Handshake()
-				_ = conn.Close()
-			}
-			handshake <- err
-		}()
-		_, err := w.openNode(a, "new").peers.FetchAudit(t.Context(), Node{1, "old", l.Addr().String()}, 7)
-		if refused := receive(t, handshake); err == nil || refused == nil || !strings.Contains(refused.Error(), "application protocol") {
-			t.Errorf("the caller got %v, and the old node %v", err, refused)
 		}
 	})
 }

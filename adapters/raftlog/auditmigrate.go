@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
@@ -14,7 +13,7 @@ import (
 // copyRecords is how many records are copied into audit.db between two writes of the state.
 const copyRecords = 8192
 
-// needsAuditFile reports whether release 0.2 may still open the directory, or audit.db lacks a part of the file.
+// needsAuditFile reports whether the directory is still in format 2, or audit.db lacks a part of the file.
 func (s state) needsAuditFile() bool { return s.isFormat2() || s.AuditCopied < s.AuditEnd }
 
 // copyAuditFile copies the part of format 2's audit file that audit.db lacks, and skips damaged frames. It records
@@ -41,7 +40,6 @@ func (l *Log) copyAuditFile() error {
 		return nil
 	}
 	l.logger.Warn("cannot copy the audit trail into audit.db", "path", path, "error", err)
-	s.AuditFrom = s.AuditEnd // the last record is unknown, so new ones cannot be linked to it
 	if errors.Is(err, fs.ErrNotExist) {
 		s.AuditCopied = s.AuditEnd
 	}
@@ -59,7 +57,6 @@ func (l *Log) copyAuditPart(file *format2.AuditFile) error {
 		}
 		if frame.At > at {
 			l.logger.Warn("skipping a damaged part of the audit trail", "path", file.Name(), "offset", at, "bytes", frame.At-at)
-			s.AuditFrom = max(s.AuditFrom, frame.At) // or release 0.2 would refuse to start
 		}
 		records, at = append(records, frame.Records...), frame.Next
 	}
@@ -72,27 +69,4 @@ func (l *Log) copyAuditPart(file *format2.AuditFile) error {
 	}
 	s.AuditCopied = at
 	return nil
-}
-
-// appendAuditFile adds consecutive records to format 2's audit file, so that release 0.2 finds them after a
-// rollback. That release accepts no gap, so after a gap or a failed write its trail starts again. copied says whether
-// audit.db has the records.
-func (l *Log) appendAuditFile(records []*core.Record, copied bool) {
-	s := l.state
-	records = slices.DeleteFunc(slices.Clone(records), func(r *core.Record) bool { return r.Seq <= s.AuditSeq })
-	if len(records) == 0 {
-		return
-	}
-	end, err := format2.WriteAuditFrames(filepath.Join(l.folder, format2.AuditName), s.AuditEnd, records)
-	if err != nil || records[0].Seq != s.AuditSeq+1 {
-		s.AuditFrom = s.AuditEnd
-	}
-	if err != nil {
-		l.logger.Warn("cannot write the audit file that is kept for a rollback", "error", err)
-		return
-	}
-	if copied && s.AuditCopied == s.AuditEnd {
-		s.AuditCopied = end
-	}
-	s.AuditEnd = end
 }

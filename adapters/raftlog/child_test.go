@@ -24,7 +24,7 @@ const (
 	childDir   = "RAFTLOG_CHILD_DIR"
 	childLimit = "RAFTLOG_CHILD_FILE_LIMIT" // bytes a file may grow to, in decimal
 	childMark  = "RAFTLOG_CHILD_MARK"       // not empty: of a node with an external store
-	// childUpgrade, if not empty, makes the child upgrade the data format and end.
+	// childUpgrade, if not empty, makes the child end soon after it has opened the log.
 	childUpgrade = "RAFTLOG_CHILD_UPGRADE"
 	childSteps   = 2_000 // for each child, so that one that is killed late leaves work for the next
 )
@@ -67,16 +67,12 @@ func runChild(dir, limit string) int {
 	return 0
 }
 
-// runUpgradeChild writes three steps of the story, and activates the protocol with the second. It ends at once if
+// runUpgradeChild writes three steps of the story. It ends at once if
 // the log was damaged.
 func runUpgradeChild(l *Log, boot log.Boot) int {
 	end := storyEnd(boot)
 	for i := end + 1; i <= end+3 && boot.Damage == nil; i++ {
-		b := storyBatch(i)
-		if i > end+1 {
-			b.Version = format3Protocol
-		}
-		if err := l.Persist(b); err != nil {
+		if err := l.Persist(storyBatch(i)); err != nil {
 			fmt.Println("failed", i, err)
 			return 1
 		}

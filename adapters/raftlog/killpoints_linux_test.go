@@ -36,11 +36,6 @@ func atEveryWrite(t *testing.T, all map[string][]byte, check func(t *testing.T, 
 // The migration from format 2 survives a crash.
 func TestKilledDuringTheMigration(t *testing.T) {
 	atEveryWrite(t, format2Files(t), func(t *testing.T, c *child, dir string) {
-		if s, _, err := readState(filepath.Join(dir, folderName)); err == nil && s.isFormat2() {
-			if d := recordsDifference(rollbackTrail(t, dir), storyTwin(format2Steps).records); d != "" {
-				t.Error(d)
-			}
-		}
 		c.acked = max(c.acked, format2Steps)
 		c.mustHold(t, dir)
 	})

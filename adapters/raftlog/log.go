@@ -56,7 +56,6 @@ type Log struct {
 	wal       *wal // nil: the log holds a mark
 	backlog   backlog
 	termLimit atomic.Uint64 // of the durable state
-	format2   atomic.Bool   // the durable state is in format 2
 
 	errMu sync.Mutex
 	err   error // the first storage error, or ErrClosed
@@ -132,6 +131,9 @@ func (l *Log) resume(f *found) error {
 		if err := l.resumeWAL(f); err != nil {
 			return err
 		}
+	}
+	if l.state.isFormat2() {
+		l.leaveFormat2()
 	}
 	if err := l.writeState(); err != nil {
 		return err

@@ -20,19 +20,13 @@ func (l *Log) Persist(b log.Batch) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
-	var err error
 	switch {
 	case b.Verdict != nil:
 		return l.persistVerdict(*b.Verdict)
 	case l.wal == nil:
-		err = l.update("persist", func() error { return l.state.keepMark(b) })
-	default:
-		err = l.persistRaft(&b)
+		return l.update("persist", func() error { return l.state.keepMark(b) })
 	}
-	if err == nil && b.Version >= format3Protocol && l.format2.Load() {
-		return l.upgrade()
-	}
-	return err
+	return l.persistRaft(&b)
 }
 
 func (l *Log) persistRaft(b *log.Batch) error {
@@ -106,7 +100,6 @@ func (l *Log) writeState() error {
 		return err
 	}
 	l.termLimit.Store(s.TermLimit)
-	l.format2.Store(s.isFormat2())
 	return nil
 }
 

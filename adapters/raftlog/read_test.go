@@ -6,30 +6,36 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
 	"github.com/omnirelay/leadership/internal/legacy/format2"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 // A trail is read from any place, from audit.db and from the audit file of format 2.
 func TestRecordsAreReadFromAnyPlace(t *testing.T) {
 	const all = 7_000
 	dir := memoryDir(t)
-	restore(t, dir, format2Files(t))
-	l := mustOpen(t, dir)
 	want := storyTwin(format2Steps).records
 	stored := len(want)
 	for seq := uint64(stored + 1); seq <= all; seq++ {
 		want = append(want, record(seq, 31))
 	}
-	must(t, l.Persist(log.Batch{Records: want[stored:], AuditedTo: 30}))
-	mustClose(t, l)
-	both := files(t, dir)
-	for _, missing := range []string{format2.AuditName, auditdb.FileName} {
-		restore(t, dir, both)
-		remove(t, dir, folderName, missing)
+	const frameRecords = 256
+	restore(t, dir, format2With(t, schemaFormat2, func(s *logpb.DiskState, old map[string][]byte) {
+		for some := range slices.Chunk(want[stored:], frameRecords) {
+			frame, err := logframe.Audit.Encode(uint64(s.AuditEnd), &logpb.State{History: some})
+			must(t, err)
+			old[format2.AuditName] = append(old[format2.AuditName][:s.AuditEnd], frame...)
+			s.AuditEnd += int64(len(frame))
+		}
+	}))
+	for _, missing := range []string{auditdb.FileName, format2.AuditName} {
+		if missing == format2.AuditName {
+			mustClose(t, mustOpen(t, dir))
+		}
 		boot, audit, err := Read(options(dir))
-		if err != nil || boot.LastRecord.GetSeq() != all {
+		if err != nil || boot.LastRecord.GetSeq() != all || files(t, dir)[missing] != nil {
 			t.Fatalf("without %s: last record %v, %v", missing, boot.LastRecord, err)
 		}
 		second := uint64(auditPage)
@@ -37,7 +43,7 @@ func TestRecordsAreReadFromAnyPlace(t *testing.T) {
 			second = audit.file.Index[1].Seq
 		}
 		for _, after := range []uint64{0, second - 2, second - 1, second, all - 5, all, 1 << 63, math.MaxUint64} {
-			for _, limit := range []int{-1, 0, 1, format2.FrameRecords + 1, math.MaxInt} {
+			for _, limit := range []int{-1, 0, 1, frameRecords + 1, math.MaxInt} {
 				want := want[min(after, all):]
 				got, err := audit.Records(after, limit)
 				if d := recordsDifference(got, want[:min(len(want), max(limit, 0))]); err != nil || d != "" {

@@ -58,7 +58,7 @@ func (l *Log) replaceWAL(f *found) error {
 	first := max(newest, w.frame, s.NextFrame) + 2 // leaves a gap, so it never continues an old segment
 	w.segments, w.newest, w.frame, w.headersFrom = nil, nil, first, first
 	s.FirstSegment, s.HeadersFrom = first, first
-	l.state.schema = schema // release 0.2 would ignore the damage and vote
+	l.state.schema = schema // the new segment has a header
 	var frame []byte
 	if w.hard != nil {
 		if frame, err = encodeWALFrame(first, w.hard, f.boot.Entries); err != nil {

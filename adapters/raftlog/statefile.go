@@ -25,8 +25,8 @@ const (
 	block = 4096
 )
 
-// stamp ends the sector of a raft state in format 2. Release 0.2 overwrites it with zeros, which shows that
-// it has run since, and that the fields it does not know may be stale.
+// stamp ends the sector of a state in format 2 that a later release than 0.2 has written. Release 0.2 overwrites it with
+// zeros, which shows that it has run since, and that the fields it does not know may be stale.
 const stamp = "\xffv3\xff"
 
 // stateCopies describes the copies that readState found.
@@ -85,9 +85,6 @@ func (s state) encode() ([]byte, error) {
 		return nil, fmt.Errorf("the cluster and server names are %d bytes too long", len(frame)-sector)
 	}
 	data := make([]byte, sector)
-	if s.isFormat2() {
-		copy(data[sector-len(stamp):], stamp)
-	}
 	copy(data, frame)
 	return data, err
 }
@@ -101,15 +98,13 @@ type stateFiles struct {
 
 // write makes all copies durable. The copies of a raft state are two files that are written and synced in turn, so
 // an interrupted write can harm only one. A mark is written during every election, which may cost only one sync, so
-// its copies are two blocks of one file. Format 2 has a single copy.
+// its copies are two blocks of one file.
 func (f *stateFiles) write(s state) error {
 	s.Sequence++
 	data, err := s.encode()
 	switch {
 	case err != nil:
 		return err
-	case s.isFormat2():
-		return f.writeFile(stateName, data)
 	case s.Store != storeRaft:
 		return f.writeFile(stateName, slices.Concat(data, make([]byte, block-sector), data))
 	}

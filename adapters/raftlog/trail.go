@@ -34,26 +34,14 @@ func (l *Log) addRecords(records []*core.Record, auditedTo uint64) error {
 	for len(records) > 0 {
 		run := auditchain.FirstRun(records)
 		records = records[len(run):]
-		stored := l.appendTrail(run)
-		if s.isFormat2() {
-			l.appendAuditFile(run, stored)
-		}
+		l.trailErr = cmp.Or(l.trailErr, within("write audit trail", l.trail.Append(run))) // it leaves a gap, and does not stop the node
 		s.AuditSeq = max(s.AuditSeq, run[len(run)-1].Seq)
 	}
-	// After a failed write the index stays, so that the next start replays what the log still holds. Release 0.2
-	// would refuse to write those records again.
-	if l.trailErr == nil || s.isFormat2() {
+	// After a failed write the index stays, so that the next start replays what the log still holds.
+	if l.trailErr == nil {
 		s.AuditedTo = max(s.AuditedTo, auditedTo)
 	}
 	return nil
-}
-
-// appendTrail writes consecutive records to audit.db and reports whether that succeeded. A failure leaves a gap and
-// does not stop the node.
-func (l *Log) appendTrail(records []*core.Record) bool {
-	err := l.trail.Append(records)
-	l.trailErr = cmp.Or(l.trailErr, within("write audit trail", err))
-	return err == nil
 }
 
 // shedder frees disk space by dropping old audit records, and reports whether it freed any. It may be nil.

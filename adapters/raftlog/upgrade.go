@@ -1,28 +1,14 @@
 package raftlog
 
-// format3Protocol is the protocol version whose activation ends rollbacks to release 0.2. Until then a directory
-// that the release created stays in format 2.
-const format3Protocol = 4
-
-// upgrade converts the directory from format 2 to format 3. The first write of the state decides, and Open
-// completes the rest after a crash. No batch may be written concurrently.
-func (l *Log) upgrade() error {
-	err := l.update("upgrade the data format", func() error {
-		l.state.schema = schema
-		if l.wal == nil {
-			return nil
-		}
+// leaveFormat2 converts the state of a directory in format 2, in memory. The first write of that state decides, and every
+// [Open] completes what a crash has left undone.
+func (l *Log) leaveFormat2() {
+	l.state.schema = schema
+	if l.wal != nil {
 		_, next := l.wal.position()
 		l.state.HeadersFrom = next + 1 // an empty segment without a header may be named next
-		if err := l.writeState(); err != nil {
-			return err
-		}
-		return l.startHeaders()
-	})
-	if err == nil {
-		l.logger.Info("upgraded the data directory to format 3; earlier releases can no longer open it", "path", l.folder)
 	}
-	return err
+	l.logger.Info("converting the data directory to format 3; release 0.2 can no longer open it", "path", l.folder)
 }
 
 // startHeaders ends the last segment if it dates from format 2, so that new frames go into one with a header.
@@ -39,7 +25,8 @@ func (l *Log) startHeaders() (err error) {
 }
 
 // useHeaders gives a header to new segments from the given number on, and reports whether the last segment lacks
-// one. In that case it repeats the hard state in one more frame, so that the next segment reaches that number.
+// one. In that case it repeats the hard state in one more frame, so that the next segment reaches that number. An empty log has
+// none to repeat, and keeps its segment until the next start or checkpoint.
 func (w *wal) useHeaders(from uint64) (needsSegment bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -47,7 +34,7 @@ func (w *wal) useHeaders(from uint64) (needsSegment bool, err error) {
 		return false, w.err
 	}
 	w.headersFrom = from
-	if from == 0 || w.hasHeader(w.last().first) {
+	if w.hard == nil || w.hasHeader(w.last().first) {
 		return false, nil
 	}
 	w.err = w.write(w.hard, nil)

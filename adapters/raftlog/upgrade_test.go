@@ -11,7 +11,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
 	"github.com/omnirelay/leadership/internal/legacy/format2"
 	"github.com/omnirelay/leadership/internal/logframe"
@@ -37,62 +36,68 @@ func mustHoldStory(t *testing.T, dir string, steps uint64) *Log {
 	return l
 }
 
-// rollbackTrail returns the audit trail that release 0.2 would find, and fails if it would refuse the directory.
-func rollbackTrail(t *testing.T, dir string) (records []*core.Record) {
+// format2With returns the files of testdata/format2 with a changed state, in the given schema.
+func format2With(t *testing.T, schema uint64, edit func(*logpb.DiskState, map[string][]byte)) map[string][]byte {
 	t.Helper()
-	all, s := files(t, dir), &logpb.DiskState{}
-	must(t, logframe.State.Decode(all[stateName], schemaFormat2, s))
-	_, err := logframe.WAL.Payload(all[segmentName(s.FirstSegment)], s.FirstSegment)
+	all, s := format2Files(t), state{&logpb.DiskState{}, schema}
+	err := logframe.State.Decode(all[stateName], schemaFormat2, s.DiskState)
 	must(t, err)
-	for at := s.AuditFrom; at < s.AuditEnd; {
-		frame := &logpb.State{}
-		must(t, logframe.Audit.Decode(all[format2.AuditName][at:], uint64(at), frame))
-		records, at = append(records, frame.History...), at+int64(logframe.HeaderBytes+proto.Size(frame))
-	}
-	if len(auditchain.FirstRun(records)) != len(records) {
-		t.Fatalf("the audit file has a gap: %v", records)
-	}
-	return records
+	edit(s.DiskState, all)
+	all[stateName], err = s.encode()
+	must(t, err)
+	return all
 }
 
-func TestFormat2StaysUntilTheProtocolIsActive(t *testing.T) {
-	// After step 50 the last segment is empty.
-	for _, steps := range []uint64{50, 56} {
-		dir := memoryDir(t)
-		restore(t, dir, format2Files(t))
-		l := mustHoldStory(t, dir, format2Steps)
-		persistSteps(t, l, format2Steps+1, steps)
-		must(t, l.Persist(log.Batch{Version: format3Protocol - 1}), l.Close())
-		if d := recordsDifference(rollbackTrail(t, dir), storyTwin(steps).records); d != "" {
-			t.Fatal(d)
-		}
+func TestFormat2IsConvertedAtTheFirstStart(t *testing.T) {
+	dir := memoryDir(t)
+	restore(t, dir, format2Files(t))
+	l := mustHoldStory(t, dir, format2Steps)
+	all := files(t, dir)
+	if number, _, err := logframe.State.Header(all[stateName]); err != nil || number <= schemaFormat2 {
+		t.Fatalf("release 0.2 would accept schema %d, %v", number, err)
+	}
+	if all[format2.AuditName] != nil || all[stateCopyName] == nil {
+		t.Error("the audit file remains, or the state has one copy")
+	}
+	if !l.wal.hasHeader(l.wal.last().first) {
+		t.Error("new frames are not counted")
+	}
+	persistSteps(t, l, format2Steps+1, 56)
+	mustClose(t, l)
+	mustClose(t, mustHoldStory(t, dir, 56))
+}
 
-		l = mustHoldStory(t, dir, steps)
-		must(t, l.Persist(log.Batch{Version: format3Protocol}))
-		if number, _, err := logframe.State.Header(files(t, dir)[stateName]); err != nil || number <= schemaFormat2 {
-			t.Fatalf("release 0.2 would accept schema %d, %v", number, err)
-		}
-		persistSteps(t, l, steps+1, steps+1)
-		if last := l.wal.last().first; !l.wal.hasHeader(last) {
-			t.Error("new frames are not counted")
+// The node was started to join a cluster, and has never heard of it.
+func TestAnEmptyLogInFormat2StaysEmpty(t *testing.T) {
+	dir, o := memoryDir(t), options("")
+	data, err := state{&logpb.DiskState{ClusterId: o.ClusterID, Node: uint64(o.NodeID), Store: storeRaft, FirstSegment: 1, LastSegment: 1}, schemaFormat2}.encode()
+	must(t, err)
+	restore(t, dir, map[string][]byte{stateName: data, segmentName(1): {}})
+	for range 2 {
+		l, boot, err := Open(options(dir))
+		if err != nil || boot.HardState != nil || boot.Damage != nil {
+			t.Fatalf("%+v, %v", boot, err)
 		}
 		mustClose(t, l)
-		mustClose(t, mustHoldStory(t, dir, steps+1))
-		if all := files(t, dir); all[format2.AuditName] != nil || all[stateCopyName] == nil {
-			t.Error("the audit file remains, or the state has one copy")
-		}
 	}
+	l := mustOpen(t, dir)
+	persistSteps(t, l, 1, 3)
+	mustClose(t, l)
+	l = mustHoldStory(t, dir, 3)
+	if !l.wal.hasHeader(l.wal.last().first) {
+		t.Error("new frames are not counted")
+	}
+	mustClose(t, l)
 }
 
-// The process dies after the first write of the upgrade.
+// The process dies after the first write of the conversion.
 func TestOpenCompletesAnUpgrade(t *testing.T) {
 	dir := memoryDir(t)
 	restore(t, dir, format2Files(t))
-	l := mustOpen(t, dir)
-	must(t, l.update("test", func() error { l.state.schema, l.state.HeadersFrom = schema, l.wal.frame+1; return nil }))
-	kill(t, l)
-	remove(t, dir, folderName, stateCopyName)
-	l = mustHoldStory(t, dir, format2Steps)
+	f, err := readFolder(options(dir))
+	must(t, err)
+	restore(t, dir, format2With(t, schema, func(s *logpb.DiskState, _ map[string][]byte) { s.HeadersFrom = f.wal.frame + 1 }))
+	l := mustHoldStory(t, dir, format2Steps)
 	if !l.wal.hasHeader(l.wal.last().first) {
 		t.Error("new frames are not counted")
 	}
@@ -106,20 +111,17 @@ func TestAMarkIsUpgraded(t *testing.T) {
 	data, err := old.encode()
 	must(t, err)
 	restore(t, dir, map[string][]byte{stateName: data})
-	for i, want := range []struct {
-		version uint32
-		schema  uint64
-	}{{1, schemaFormat2}, {format3Protocol, schema}, {format3Protocol, schema}} {
+	for range 2 {
 		l, boot := mustOpenMark(t, dir)
-		must(t, l.Persist(log.Batch{Mark: markAt(uint64(i + 2)), Version: want.version}), l.Close())
+		mustClose(t, l)
 		s, copies, err := readState(l.folder)
-		if err != nil || !proto.Equal(boot.Mark, markAt(uint64(i+1))) || s.schema != want.schema || copies.damage != nil {
-			t.Errorf("start %d: mark %v, schema %d, %v, %v", i, boot.Mark, s.schema, copies.damage, err)
+		if err != nil || !proto.Equal(boot.Mark, markAt(1)) || s.schema != schema || copies.damage != nil {
+			t.Errorf("mark %v, schema %d, %v, %v", boot.Mark, s.schema, copies.damage, err)
 		}
 	}
 }
 
-// Damage to the old audit file costs the records of the damaged frames, and neither the backup nor the rollback.
+// Damage to the old audit file costs only the records of the damaged frames.
 func TestADamagedAuditFileIsMigrated(t *testing.T) {
 	sound, want := format2Files(t), storyTwin(format2Steps).records // one record in each frame
 	dir := memoryDir(t)
@@ -142,10 +144,6 @@ func TestADamagedAuditFileIsMigrated(t *testing.T) {
 		persistSteps(t, l, format2Steps+1, format2Steps+3)
 		mustClose(t, l)
 		newest := storyBatch(format2Steps + 3).Records[0]
-		if trail := rollbackTrail(t, dir); !proto.Equal(trail[len(trail)-1], newest) {
-			t.Errorf("%s at %d: a rollback would find %v", d.kind, d.at, trail)
-		}
-		remove(t, dir, folderName, format2.AuditName)
 		l = mustOpen(t, dir)
 		migrated, err := l.records()
 		must(t, err, l.Close())
@@ -155,23 +153,19 @@ func TestADamagedAuditFileIsMigrated(t *testing.T) {
 	}
 }
 
-// Release 0.2 keeps no term limit. Damage after it ran is refused, and damage after this release ran is repaired.
+// Release 0.2 keeps no term limit. Damage after it ran is refused, and damage after a later release ran is repaired.
 func TestDamageInFormat2(t *testing.T) {
 	dir := memoryDir(t)
-	restore(t, dir, format2Files(t))
-	mustClose(t, mustOpen(t, dir))
-	flipNewest(t, dir, segmentName(26))
-	ours := files(t, dir)
+	restore(t, dir, format2With(t, schemaFormat2, func(s *logpb.DiskState, _ map[string][]byte) { s.TermLimit = 2 * termMargin }))
+	flip(t, dir, segmentName(1), 100)
+	if _, _, err := Open(options(dir)); !errors.Is(err, log.ErrNeedsOperator) {
+		t.Errorf("after release 0.2: %v", err)
+	}
 
+	overwrite(t, dir, stateName, changed(files(t, dir)[stateName], sector-len(stamp), []byte(stamp)...))
 	l, boot := mustOpenDamaged(t, dir)
-	if storyEnd(boot) != format2Steps-1 || l.state.isFormat2() {
-		t.Errorf("%d steps in schema %d", storyEnd(boot), l.state.schema)
+	if boot.Damage.MaxTerm != 2*termMargin || l.state.isFormat2() {
+		t.Errorf("%+v in schema %d", boot.Damage, l.state.schema)
 	}
 	mustClose(t, l)
-
-	ours[stateName] = changed(ours[stateName], sector-len(stamp), make([]byte, len(stamp))...)
-	restore(t, dir, ours)
-	if _, _, err := Open(options(dir)); !errors.Is(err, log.ErrNeedsOperator) {
-		t.Errorf("after a rollback: %v", err)
-	}
 }

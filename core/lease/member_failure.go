@@ -6,7 +6,7 @@ import (
 )
 
 // MarkFailed says that a service's work under a grant has failed without having been asked to stop. It does not end the grant.
-// However the member releases it later, the scope does not become idle, from protocol 10 on. The call does nothing if the grant
+// However the member releases it later, the scope does not become idle. The call does nothing if the grant
 // has ended.
 func (m *Member) MarkFailed(scope string, fence uint64) {
 	if g, held := m.grants.get(scope); held && g.Fence == fence {

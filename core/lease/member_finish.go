@@ -43,7 +43,7 @@ func (m *Member) Finish(scope string, fence uint64, failure error) {
 var errUnstarted = errors.New("the work was not started")
 
 // GiveBack is like [Member.Finish] for a run that may have begun, but whose work the application has not started and never will.
-// From protocol 8 on, the run does not count as an attempt.
+// The run does not count as an attempt.
 func (m *Member) GiveBack(scope string, fence uint64) {
 	m.Finish(scope, fence, errUnstarted)
 	m.results[len(m.results)-1].Unstarted = true

@@ -7,7 +7,7 @@ import (
 )
 
 // MarkLapsed says that the application is stopping its work under a grant because the lease was not renewed in time. It does not end
-// the grant. However the member releases it later, the registry records an expiry instead of a resignation, from protocol 9 on.
+// the grant. However the member releases it later, the registry records an expiry instead of a resignation.
 // The call does nothing if the grant has ended.
 func (m *Member) MarkLapsed(scope string, fence uint64) {
 	if g, held := m.grants.get(scope); held && g.Fence == fence {

@@ -53,9 +53,6 @@ type Batch struct {
 	// Verdict replaces the stored verdict, and the zero Verdict removes it; nil: unchanged. A batch that
 	// has a verdict has nothing else.
 	Verdict *Verdict
-	// Version is the protocol version whose rules the replica's registry applies; 0: unknown. It tells
-	// the disk when older builds can no longer run the cluster, and does not make a batch non-empty.
-	Version uint32
 }
 
 // Damage says that a disk may have lost raft entries or hard states that were durable. The disk must report

@@ -55,7 +55,7 @@ func (l *Log) endsByClocks(s *registry.SessionStatus, w *watchedSession) core.Ti
 		return core.Never
 	case w.number == 0 && uint64(s.ID) >= l.env.Registry.State().JumpedTo: // it has never had a lease, so one clock is enough
 		left, dated = epsilon.Stretch(s.TTL)-sinceOpened(l.env.Registry, s.ID, l.env.Wall).Abs(), true
-	case holder == "": // release 0.5 writes no heartbeats
+	case holder == "": // a session that release 0.5 has left in the store has no heartbeats
 		watch += epsilon.Stretch(epsilon.Stretch(core.KeepaliveInterval(s.TTL)))
 	}
 	if w.undated = !dated; left == unknown {

@@ -1,9 +1,7 @@
-// Package format2 reads and writes the audit file of release 0.2. A node copies it into audit.db, and keeps writing it
-// for as long as it can be rolled back to that release.
+// Package format2 reads the audit file of release 0.2, which a node copies into audit.db at its first start.
 package format2
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -12,8 +10,6 @@ import (
 	"slices"
 	"sort"
 	"syscall"
-
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -24,8 +20,6 @@ import (
 const (
 	// AuditName is the name of the file in the log directory.
 	AuditName = "audit"
-	// FrameRecords is the most audit records of one frame.
-	FrameRecords = 256
 	// indexBytes is the least distance between two places in the index of an audit file.
 	indexBytes = 256 << 10
 )
@@ -144,23 +138,4 @@ func (a *AuditFile) findHeader(at int64) (int64, error) {
 		}
 	}
 	return a.end, nil
-}
-
-// WriteAuditFrames durably writes records at an offset, and returns the offset after them.
-func WriteAuditFrames(path string, at int64, records []*core.Record) (int64, error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return 0, err
-	}
-	for some := range slices.Chunk(records, FrameRecords) {
-		frame, err := logframe.Audit.Encode(uint64(at), &logpb.State{History: some})
-		if err == nil {
-			_, err = file.WriteAt(frame, at)
-		}
-		if err != nil {
-			return 0, errors.Join(err, file.Close())
-		}
-		at += int64(len(frame))
-	}
-	return at, cmp.Or(fileutil.Fdatasync(file), file.Close())
 }
