@@ -36,10 +36,7 @@ var harmlessWrites = map[string]string{
 	"registry.Registry.barredCandidacies": "it builds its own index",
 	"registry.Census.whyVacant":           "it changes the census's own description of a scope",
 	"registry.asVacant":                   "it changes its own copy of a scope",
-	"registry.Registry.compatibleLocks":   "it changes its own copy of a command",
-	"registry.Registry.Compatible":        "it changes its own copy of a command",
 	"registry.completeNode":               "it changes a command before that is proposed",
-	"registry.withoutReports":             "it changes its own copy of a command",
 }
 
 func TestTheRegistryKeepsItsLayers(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/sim/check"
 )
 
 // mixShards draws a service with named workers and more shards than a first step.
@@ -75,9 +74,6 @@ func (a *app) shutDown(core.Time) {
 	selectors := m.standing.selectors()
 	for _, sel := range selectors {
 		m.core.Drain(sel)
-		if !m.closing && m.core.DrainIgnored(sel) {
-			w.checks.failf(check.ShutdownProperty, "", "%s gives up its drain before the registry has answered", m.processName())
-		}
 	}
 	m.closing = true
 	w.healthChanged()

@@ -75,9 +75,6 @@ func (w *World) witness(m *member, to *replica, lag time.Duration) {
 func (w *World) endWitnessed(node *replica, key string) {
 	g := node.core.Registry()
 	for _, id := range g.WitnessedSessions(key) {
-		if !g.RecordsExits() {
-			w.checks.causes.closed[id] = true
-		}
 		w.workload.tags++
 		node.receive(log.Input{Request: &log.RequestInput{Tag: w.workload.tags, Command: exitCommand(g, id)}})
 	}
@@ -86,6 +83,6 @@ func (w *World) endWitnessed(node *replica, key string) {
 func exitCommand(g *registry.Registry, id core.SessionID) *logpb.Command {
 	return &logpb.Command{
 		RequestId: fmt.Sprintf("exit/%d", id), Actor: "witness", Base: g.Revision(),
-		Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: uint64(id), Exited: g.RecordsExits()}},
+		Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: uint64(id), Exited: true}},
 	}
 }

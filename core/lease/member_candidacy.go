@@ -172,7 +172,7 @@ func (m *Member) handleCandidacyReply(name string, result *core.Result) {
 	case s.sent.number != s.number:
 		s.sent = nil
 	default:
-		s.sent, s.done, s.drain = nil, true, result.Draining
+		s.sent, s.done = nil, true
 		if code != core.CodeOK && code != core.CodeSessionEnded && code != core.CodeNotFound {
 			m.reportChange(MemberChange{Kind: ChangeRefused, Reason: result.Code + ": " + result.Message})
 		}

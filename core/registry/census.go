@@ -7,7 +7,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -18,7 +17,6 @@ type Census struct {
 	diagnosis *diagnosis
 	fitness   []fitness       // in the order of the listing's sessions
 	nextTry   []time.Duration // likewise; see [TroubledWorker.RetryIn]
-	pooling   bool
 	sets      map[string]tables.SetCount
 	cordons   map[string]*logpb.ScopeCordon
 	jobs      []*logpb.Job
@@ -30,7 +28,7 @@ type Census struct {
 // Census takes a census at wallNs, a time in Unix nanoseconds.
 func (g *Registry) Census(wallNs int64) *Census {
 	c := &Census{
-		listing: g.List(), pooling: g.m.Follows(rule.ShardsInSteps), sets: maps.Clone(g.m.Sets), cordons: maps.Clone(g.m.State.ScopeCordons),
+		listing: g.List(), sets: maps.Clone(g.m.Sets), cordons: maps.Clone(g.m.State.ScopeCordons),
 		idle: maps.Clone(g.m.Demand.Idle), kept: maps.Clone(g.m.Demand.Kept), jobs: slices.Clone(g.m.State.Jobs),
 	}
 	for _, p := range c.listing.sessions {
@@ -161,7 +159,7 @@ func (c *Census) whyVacant(sc *scope, x *censusIndex) Vacancy {
 		set = c.sets[tables.SetOf(sc)]
 	}
 	sc.Cordoned = c.cordons[sc.Spec.Id] != nil
-	return c.diagnosis.whyVacant(sc, x.contenders, c.pooling && sc.IsShard() && !named, set)
+	return c.diagnosis.whyVacant(sc, x.contenders, sc.IsShard() && !named, set)
 }
 
 // Outage describes a scope that needs service and does not get it.

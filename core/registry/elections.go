@@ -26,9 +26,9 @@ func (g *Registry) PlanElectionsAt(from int, wallNs int64) (scopes []string, nex
 	return g.planElections(from, wallNs, true)
 }
 
-// PlanUnpaced is like [Registry.PlanElectionsAt], but from protocol 9 on it leaves the pooled shards to [Registry.PlanBatch].
+// PlanUnpaced is like [Registry.PlanElectionsAt], but leaves the pooled shards to [Registry.PlanBatch].
 func (g *Registry) PlanUnpaced(from int, wallNs int64) (scopes []string, next int, waiting bool) {
-	return g.planElections(from, wallNs, !g.PacesShards())
+	return g.planElections(from, wallNs, false)
 }
 
 func (g *Registry) planElections(from int, wallNs int64, withPooled bool) (scopes []string, next int, waiting bool) {

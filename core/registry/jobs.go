@@ -7,20 +7,11 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
-// KeepsJobKeys reports whether the rules of protocol 5 for jobs are active.
-func (g *Registry) KeepsJobKeys() bool { return g.m.Follows(rule.JobKeys) }
-
-// TracesRuns reports whether the records describe the runs of jobs, which they do from protocol 6 on.
-func (g *Registry) TracesRuns() bool { return g.m.Follows(rule.TracedRuns) }
-
 // TakesAtOnce reports whether one command can take a scope and begin its run now.
-func (g *Registry) TakesAtOnce() bool {
-	return g.m.Follows(rule.SingleTakes) && (!g.m.State.Forming || g.m.FormsWithoutCandidates())
-}
+func (g *Registry) TakesAtOnce() bool { return !g.m.State.Forming || g.m.FormsWithoutCandidates() }
 
 // RetiredSince reports whether the kept records show that a scope was retired, with its job, after a revision.
 func (g *Registry) RetiredSince(scope string, revision uint64) bool {

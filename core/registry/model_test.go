@@ -393,7 +393,7 @@ var fieldByField = []cmp.Option{
 	cmp.FilterPath(func(p cmp.Path) bool {
 		return len(p) > 7 || p.String() != "Elector.Tables.Sessions" && p.String() != "Elector.Tables.Scopes"
 	}, cmp.Comparer(sameMessage)),
-	cmpopts.IgnoreFields(apply.Machine{}, "examined"), cmpopts.IgnoreFields(tables.Tables{}, "ViewBytes", "ScopeList", "CommandVersion"),
+	cmpopts.IgnoreFields(apply.Machine{}, "examined"), cmpopts.IgnoreFields(tables.Tables{}, "ViewBytes", "ScopeList"),
 	cmpopts.IgnoreFields(tables.Session{}, "CopiedAt"), cmpopts.IgnoreFields(tables.Scope{}, "CopiedAt", "position"),
 	// The trait by which a candidacy list is indexed depends on earlier lists.
 	cmpopts.IgnoreFields(tables.CandidacyList{}, "indexedBy"), cmpopts.IgnoreFields(tables.CandidacyIndex{}, "byTrait"),

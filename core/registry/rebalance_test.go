@@ -19,7 +19,6 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/registry/internal/apply"
 	"github.com/omnirelay/leadership/core/registry/internal/registrytest"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -300,23 +299,21 @@ func TestFailedPreparesDoNotKeepMovingOtherScopes(t *testing.T) {
 }
 
 func TestOnlyTheNewestLoadsBeyondAShareMove(t *testing.T) {
-	for version, kept := range map[uint32]int{rule.Protocol9: 23, rule.Protocol10: 6} {
-		s := registrytest.WithShards(t, 24)
-		s.Machine().State.RulesVersion = version
-		s.Workers("a", "")
-		s.Pass(5 * time.Second)
-		s.OK("opened 2 " + registrytest.ShardID(0) + " 2")
-		idle := s.Workers("b", "weight=3")
-		if moves := s.Reg.PlanRebalanceAt(int64(s.Wall)); len(moves) != 24-kept {
-			t.Errorf("protocol %d: an operator would move %d shards", version, len(moves))
-		}
-		if s.Serve(1); version == rule.Protocol10 && !slices.Equal(s.Reg.LedBy(3, 24), []string{registrytest.ShardID(22), registrytest.ShardID(23)}) {
-			t.Errorf("the first step is %v", s.Reg.LedBy(3, 24))
-		}
-		s.Serve(10, idle...)
-		if led := s.Reg.LedBy(2, 24); len(led) != kept || led[kept-1] != registrytest.ShardID(kept) {
-			t.Errorf("protocol %d: the early worker keeps %v, want its %d oldest loads", version, led, kept)
-		}
+	const kept = 6
+	s := registrytest.WithShards(t, 24)
+	s.Workers("a", "")
+	s.Pass(5 * time.Second)
+	s.OK("opened 2 " + registrytest.ShardID(0) + " 2")
+	idle := s.Workers("b", "weight=3")
+	if moves := s.Reg.PlanRebalanceAt(int64(s.Wall)); len(moves) != 24-kept {
+		t.Errorf("an operator would move %d shards", len(moves))
+	}
+	if s.Serve(1); !slices.Equal(s.Reg.LedBy(3, 24), []string{registrytest.ShardID(22), registrytest.ShardID(23)}) {
+		t.Errorf("the first step is %v", s.Reg.LedBy(3, 24))
+	}
+	s.Serve(10, idle...)
+	if led := s.Reg.LedBy(2, 24); len(led) != kept || led[kept-1] != registrytest.ShardID(kept) {
+		t.Errorf("the early worker keeps %v, want its %d oldest loads", led, kept)
 	}
 }
 
@@ -410,7 +407,7 @@ type placementMachine struct {
 func TestPlacementUnderRandomCommands(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := &placementMachine{Story: registrytest.Story{Reg: registry.New(0), Term: 1}, t: t, r: r, restored: registry.New(0), wall: time.Hour}
-		for _, line := range []string{"bootstrap", "activate version=6", "open ctl stands=global", "declare global-control"} {
+		for _, line := range []string{"bootstrap", fmt.Sprint("activate version=", registry.ProtocolVersion), "open ctl stands=global", "declare global-control"} {
 			m.do(line)
 		}
 		for _, line := range []string{placementLines[0], placementLines[0], placementLines[1], "declare s1 s2 s3 s4 s5 $R"} {

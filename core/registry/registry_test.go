@@ -27,7 +27,7 @@ import (
 //	moves [limit=N]       the moves of a rebalance
 //	snapshot              continue with a registry restored from its encoded snapshot
 //	window limit=N        keep only N replies
-//	understand version=N  continue with a build that understands version N; see nextVersion in registrytest
+//	understand version=N  continue with a build that understands version N
 //	unknown WHAT          apply an entry with a newer schema
 func TestRegistryStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/registry", func(t *testing.T, path string) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -199,10 +198,6 @@ func (g *Registry) WitnessedSessions(key string) (ids []core.SessionID) {
 	}
 	return ids
 }
-
-// RecordsExits reports whether every replica understands CloseSession.exited. Until then a witness's report closes
-// the session as its member would.
-func (g *Registry) RecordsExits() bool { return g.m.Follows(rule.WitnessedExits) }
 
 // OnlyRunsJobs reports whether a session in direct mode serves jobs and nothing else: it has a longer lease than a service
 // may have, or it has begun a run in each of the scopes that it leads, of which there is at least one.

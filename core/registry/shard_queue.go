@@ -13,9 +13,6 @@ import (
 // The queue of shards is not stored. It consists of the orphans, and the vacant pooled shards that have an eligible
 // candidate now. This file chooses its order. Apply does not depend on that order, so a release may change it.
 
-// PacesShards reports whether entries may limit their work on shards, which they do from protocol 9 on.
-func (g *Registry) PacesShards() bool { return g.m.PacesShards() }
-
 // ShardWork estimates how many shards a command would vacate, elect or begin to hand over.
 func (g *Registry) ShardWork(c *logpb.Command) (shards int) {
 	ends := c.GetOpenSession().GetReplaces() + c.GetCloseSession().GetSession()

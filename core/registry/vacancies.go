@@ -7,7 +7,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry/internal/election"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -88,7 +87,7 @@ type fitness struct {
 func (g *Registry) fitnessOf(s *session, wallNs int64) fitness {
 	f := fitness{
 		full:       len(s.Leads) >= g.m.MaxLeads,
-		atCapacity: s.Capacity > 0 && g.m.Follows(rule.ShardCapacities) && s.Shards+g.m.Incoming[s.Id] >= s.Capacity,
+		atCapacity: s.Capacity > 0 && s.Shards+g.m.Incoming[s.Id] >= s.Capacity,
 		starting:   g.m.IsStarting(s, wallNs) && !s.Resumed,
 	}
 	if s.Barred && g.m.CordonedBy(s) != "" {
@@ -101,16 +100,16 @@ func (g *Registry) fitnessOf(s *session, wallNs int64) fitness {
 
 // diagnosis explains the vacancies of one revision. It does not refer to the registry, so a [Census] can use it later.
 type diagnosis struct {
-	wallNs                 int64
-	wait                   time.Duration
-	forming, awaitResponse bool
-	fitness                func(*session) fitness
-	graded                 map[gradedList]*grades
+	wallNs  int64
+	wait    time.Duration
+	forming bool
+	fitness func(*session) fitness
+	graded  map[gradedList]*grades
 }
 
 func (g *Registry) newDiagnosis(wallNs int64, f func(*session) fitness) *diagnosis {
 	return &diagnosis{
-		wallNs: wallNs, wait: g.Wait(), forming: g.m.State.Forming, awaitResponse: g.m.Follows(rule.ShardsAwaitResponse),
+		wallNs: wallNs, wait: g.Wait(), forming: g.m.State.Forming,
 		fitness: f, graded: map[gradedList]*grades{},
 	}
 }
@@ -210,7 +209,7 @@ func (d *diagnosis) whyVacant(sc *scope, c contenders, pooled bool, set tables.S
 		v.Reason, v.MemberID = d.fitness(c.oldest).barredFor, c.oldest.MemberId
 	case d.forming:
 		v.Reason = VacantForming
-	case best == gradeUnresponsive && pooled && d.awaitResponse:
+	case best == gradeUnresponsive && pooled:
 		v.Reason = VacantUnresponsive
 	case best >= gradeUnresponsive && sc.AwaitsRetry:
 		v.Reason, v.MemberID = VacantRests, c.oldest.MemberId

@@ -353,52 +353,6 @@ func TestALateMemberGetsItsShare(t *testing.T) {
 	}
 }
 
-// A rolling upgrade: a command of the new version is refused by type until the last replica
-// runs the newer build.
-func TestANewCommandWaitsForEveryReplica(t *testing.T) {
-	for old := core.NodeID(1); old <= 3; old++ {
-		t.Run(fmt.Sprint("replica ", old, " is older"), func(t *testing.T) { upgrade(t, old) })
-	}
-}
-
-func upgrade(t *testing.T, old core.NodeID) {
-	was := registry.CommandVersion
-	t.Cleanup(func() { registry.CommandVersion = was })
-	registry.CommandVersion = func(c *logpb.Command) uint32 { // the next version brings the command Read
-		if c.GetRead() != nil {
-			return nextProtocol
-		}
-		return was(c)
-	}
-	b := newBench(t, 3, func(c *log.Config) {
-		c.MaxVersion = thisProtocol
-	})
-	b.run(2 * time.Second)
-	for _, n := range b.others(b.nodes[old]) {
-		b.restartWith(n.id, nextProtocol)
-	}
-	read := func(id string) *logpb.Command {
-		return &logpb.Command{RequestId: id, Kind: &logpb.Command_Read{Read: &logpb.Read{}}}
-	}
-	if r := b.do(read("early")); r.Code != string(core.CodeUnsupported) {
-		t.Fatalf("a command of the next version was answered with %v", r)
-	}
-	b.run(time.Second) // by then every node would have an entry that holds it
-	for _, n := range b.nodes {
-		if err := n.replica.Err(); err != nil {
-			t.Fatalf("node %d: %v", n.id, err)
-		}
-	}
-	b.nodes[old].down = true
-	b.nodes[old].cfg.MaxVersion = nextProtocol
-	b.start(old)
-	b.run(3 * time.Second)
-	if r := b.do(read("late")); r.Code != "" {
-		t.Errorf("a command that every replica understands was answered with %v", r)
-	}
-	b.same()
-}
-
 // An entry of a newer build stops a replica, which says so and does not start again.
 func TestAnUnknownEntryStopsTheReplica(t *testing.T) {
 	b := newBench(t, 1, nil)

@@ -88,6 +88,27 @@ func TestARollingUpgradeActivatesTheRulesAfterTheLastNode(t *testing.T) {
 	})
 }
 
+// It would halt the nodes, whether it comes before or after the first entry.
+func TestACommandOfALaterProtocolStaysOutOfTheLog(t *testing.T) {
+	onEachLog(t, func(t *testing.T, store bool) {
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, outdatedProtocol })
+		for _, want := range []core.Code{core.CodeUnavailable, core.CodeUnsupported} {
+			tags := map[core.NodeID]uint64{}
+			for id, n := range b.nodes {
+				tags[id] = n.ask(&logpb.Command{
+					RequestId: fmt.Sprint(want, id), Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: 1, Failed: []uint64{1}}},
+				})
+			}
+			b.run(core.DefaultMaxElectionWindow + time.Second)
+			for id, tag := range tags {
+				if r := b.nodes[id].done[tag]; r.GetCode() != string(want) {
+					t.Errorf("node %d answers %v, want %s", id, r, want)
+				}
+			}
+		}
+	})
+}
+
 // A node announces the old version, is upgraded, and sees its earlier announcement of the new version. The old one is
 // committed only then.
 func TestALateAnnouncementOfAnOldVersionIsCorrected(t *testing.T) {

@@ -116,7 +116,7 @@ func (s *Server) processProto(g *registry.Registry, session registry.SessionStat
 func shownLabels(session registry.SessionStatus) map[string]string {
 	labels := maps.Clone(session.Labels)
 	delete(labels, registry.ExitDigestLabel) // it tells an operator nothing
-	delete(labels, releaseLabel)
+	delete(labels, registry.LabelRelease)
 	return labels
 }
 

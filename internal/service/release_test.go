@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
 func TestWhichCopiesAnUpgradeStops(t *testing.T) {
@@ -14,17 +15,15 @@ func TestWhichCopiesAnUpgradeStops(t *testing.T) {
 	}
 	for _, c := range []struct {
 		labels           map[string]string
-		from, to         uint32
+		to               uint32
 		version, upgrade string
 	}{
-		{nil, 5, 6, "0.5 or earlier", CopyMayStop},
-		{nil, 5, 7, "0.5 or earlier", CopyStops},
-		{nil, 6, 7, "0.5 or earlier", CopyStops},
-		{full, 6, 7, "unknown", CopyMayStop},
-		{map[string]string{releaseLabel: "7 0.6.0+abc"}, 6, 7, "0.6.0+abc", CopyContinues},
-		{map[string]string{releaseLabel: "7 0.6.0"}, 7, 8, "0.6.0", CopyStops},
+		{nil, 10, "0.5 or earlier", CopyStops},
+		{full, 10, "unknown", CopyMayStop},
+		{map[string]string{registry.LabelRelease: "10 1.0.0+abc"}, 10, "1.0.0+abc", CopyContinues},
+		{map[string]string{registry.LabelRelease: "10 1.0.0"}, 11, "1.0.0", CopyStops},
 	} {
-		if version, upgrade := releaseOf(c.labels, c.from, c.to); version != c.version || upgrade != c.upgrade {
+		if version, upgrade := releaseOf(c.labels, c.to); version != c.version || upgrade != c.upgrade {
 			t.Errorf("%v: got %s, %s", c, version, upgrade)
 		}
 	}

@@ -68,7 +68,7 @@ func (d *driver) propose(commands ...*logpb.Command) {
 // elections returns the command that fills up to n vacancies, if any are due.
 func (d *driver) elections(n int) []*logpb.Command {
 	due, _, _ := d.Registry.PlanUnpaced(0, int64(d.wall))
-	if d.Registry.PacesShards() {
+	if d.Registry.Served() {
 		due = append(due, d.Registry.PlanBatch(n, int64(d.wall)).Shards...)
 	}
 	if len(due) == 0 {

@@ -105,7 +105,7 @@ func (r *serviceRecorder) start(w recordedWorker, more string) {
 func (r *serviceRecorder) stop(id core.SessionID) {
 	c := r.parse("%s %d", anyOf(r, "expire", "close"), id)
 	if closing := c.GetCloseSession(); closing != nil {
-		closing.Exited = r.Registry.RecordsExits() && r.IntN(2) == 0
+		closing.Exited = r.Registry.Served() && r.IntN(2) == 0
 		closing.Lapsed = !closing.Exited && r.IntN(3) == 0
 	}
 	r.propose(c)

@@ -43,7 +43,9 @@ func (l *Log) fetchCall() *store.Fetch {
 func (l *Log) fetched(s *slot, r *store.Reply) error {
 	l.latest, l.decisions, l.planned = nil, nil, nil
 	if r.Status != store.OK {
-		l.fetchAt = l.env.Now
+		if l.fetchAt = l.env.Now; l.recovery != nil {
+			l.recovery.older = nil // the store may have kept their copies from renewing
+		}
 		if s.failures > 1 { // one failure is often just a connection that the server has closed
 			l.suspend("the store does not answer: " + r.Text)
 		}

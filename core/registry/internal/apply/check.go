@@ -33,7 +33,7 @@ func (g *Machine) decodeEntry(payload []byte) (*logpb.Entry, error) {
 		if c.Kind == nil || hasUnknown(c.ProtoReflect()) {
 			return nil, fmt.Errorf("command %d of the entry is of a kind, or has a field or value, that this build does not know; run a newer build", i)
 		}
-		if v := (*g.CommandVersion)(c); v > g.MaxVersion {
+		if v := rule.CommandVersion(c); v > g.MaxVersion {
 			return nil, fmt.Errorf("command %d of the entry needs protocol version %d; this build understands %d", i, v, g.MaxVersion)
 		}
 	}

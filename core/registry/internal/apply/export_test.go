@@ -16,7 +16,6 @@ import (
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry/internal/election"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -51,7 +50,7 @@ func KnowsState(data []byte) bool {
 // fills the fields directly, since applying the commands would take minutes.
 func FullState(t *testing.T) *logpb.State {
 	long := func(n, i int) string { return fmt.Sprintf("%0*d", n, i) }
-	g := New(0, new(rule.CommandVersion))
+	g := New(0)
 	g.Entry, g.outcome = &logpb.Entry{WallNs: 1 << 62}, &Outcome{}
 	g.Command = &logpb.Command{CorrelationId: long(core.MaxCorrelationID, 1), Actor: long(core.MaxActor, 1), Why: long(core.MaxWhy, 1)}
 	g.State.Revision, g.State.ClusterId, g.State.Forming = 1<<52, "c", false

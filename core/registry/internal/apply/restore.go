@@ -10,28 +10,27 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
 // ReadSnapshot restores a Machine from an encoded snapshot.
-func ReadSnapshot(data []byte, maxVersion uint32, commandVersion *rule.Versioner) (*Machine, error) {
+func ReadSnapshot(data []byte, maxVersion uint32) (*Machine, error) {
 	s, encoded, err := tables.DecodeSnapshot(data)
 	if err != nil {
 		return nil, err
 	}
 	own := schema{message: s.ProtoReflect().Descriptor()}
-	return restoreState(s, maxVersion, commandVersion, own.knows(encoded))
+	return restoreState(s, maxVersion, own.knows(encoded))
 }
 
 // Restore returns a Machine with the given state and takes ownership of it. It fails if a newer
 // build wrote the state or if the state is inconsistent.
-func Restore(s *logpb.State, maxVersion uint32, commandVersion *rule.Versioner) (*Machine, error) {
-	return restoreState(s, maxVersion, commandVersion, false)
+func Restore(s *logpb.State, maxVersion uint32) (*Machine, error) {
+	return restoreState(s, maxVersion, false)
 }
 
 // restoreState builds a Machine from a state. It searches the state for unknown fields unless known is set.
-func restoreState(s *logpb.State, maxVersion uint32, commandVersion *rule.Versioner, known bool) (*Machine, error) {
+func restoreState(s *logpb.State, maxVersion uint32, known bool) (*Machine, error) {
 	if s.Format != tables.StateFormat {
 		return nil, fmt.Errorf("snapshot format %d; this build reads format %d", s.Format, tables.StateFormat)
 	}
@@ -45,7 +44,7 @@ func restoreState(s *logpb.State, maxVersion uint32, commandVersion *rule.Versio
 	s.EndedSessions = nil
 	s.Sessions, s.Scopes = make([]*logpb.Session, 0, len(sessions)), make([]*logpb.Scope, 0, len(scopes))
 	tables.RestoreLabels(s.History, scopes)
-	g := newMachine(s, maxVersion, commandVersion)
+	g := newMachine(s, maxVersion)
 	if s.RulesVersion > g.MaxVersion {
 		return nil, fmt.Errorf("the snapshot at revision %d needs protocol version %d, but this build understands only %d; run a newer build", s.Revision, s.RulesVersion, g.MaxVersion)
 	}

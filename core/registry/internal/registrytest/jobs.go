@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry/internal/rule"
 )
 
 // OneHost returns a script in which session 1 is the only candidate for the scope job.
@@ -19,7 +20,7 @@ func (s *Script) Begin(scope, key string) *core.Result {
 	s.T.Helper()
 	token, _ := s.Reg.Token(scope)
 	r := s.Do(fmt.Sprintf("begin %d %s %d %s", token.Session, scope, token.Fence, key))
-	if r.Code != "" || r.Completed != (r.Verdict != core.KeyDue) && s.Reg.KeepsJobKeys() {
+	if r.Code != "" || r.Completed != (r.Verdict != core.KeyDue) && s.Machine().Follows(rule.JobKeys) {
 		s.T.Fatalf("%s of %s: %v", key, scope, r)
 	}
 	return r

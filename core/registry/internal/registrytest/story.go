@@ -69,7 +69,6 @@ func (s *Story) Run(t *testing.T, d *datadriven.TestData) string {
 	case "understand":
 		var version int
 		d.ScanArgs(t, "version", &version)
-		nextVersion(t)
 		s.Machine().MaxVersion = uint32(version)
 		return "ok"
 	case "unknown":
@@ -156,18 +155,6 @@ func (s *Story) Command(l coretest.Line) *logpb.Command {
 		s.number = max(s.number, k.Number)
 	}
 	return c
-}
-
-// nextVersion simulates protocol version 2, which adds the command Read, until the test ends.
-func nextVersion(t testing.TB) {
-	was := registry.CommandVersion
-	t.Cleanup(func() { registry.CommandVersion = was })
-	registry.CommandVersion = func(c *logpb.Command) uint32 {
-		if c.GetRead() != nil {
-			return 2
-		}
-		return was(c)
-	}
 }
 
 // Describe formats the scopes and sessions of a registry, as the directive "state" prints them.

@@ -8,9 +8,6 @@ import (
 
 // This file maps each command to the protocol version that introduced the fields that it uses.
 
-// Versioner is the type of [CommandVersion].
-type Versioner = func(*logpb.Command) uint32
-
 // CommandVersion returns the protocol version that a command needs. Additions to the schema of
 // commands get the next version here, and [ProtocolVersion] is raised to it.
 func CommandVersion(c *logpb.Command) uint32 {

@@ -56,9 +56,6 @@ type Tables struct {
 	SessionsByTTL map[int64]int
 	ShortestTTLNs int64
 
-	// CommandVersion points to the released variable registry.CommandVersion, which a program may assign at any time.
-	CommandVersion *rule.Versioner
-
 	MaxVersion             uint32 // newest protocol version that this build understands
 	ViewBytes              int    // see Limit
 	MaxSessions, MaxScopes int    // see Limits
@@ -70,7 +67,7 @@ type Tables struct {
 }
 
 // New returns the tables of a state that has no sessions and scopes yet. A maxVersion of 0 means [rule.ProtocolVersion].
-func New(state *logpb.State, maxVersion uint32, commandVersion *rule.Versioner) Tables {
+func New(state *logpb.State, maxVersion uint32) Tables {
 	makeMaps(state)
 	g := Tables{
 		State:            state,
@@ -98,7 +95,6 @@ func New(state *logpb.State, maxVersion uint32, commandVersion *rule.Versioner) 
 		RemovedNodeIDs:   map[core.NodeID]bool{},
 		SessionsByTTL:    map[int64]int{},
 		ShortestTTLNs:    int64(core.MaxTTL),
-		CommandVersion:   commandVersion,
 		MaxVersion:       cmp.Or(maxVersion, rule.ProtocolVersion),
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
@@ -129,11 +125,7 @@ func (g *Tables) RulesVersion() uint32 { return max(g.State.RulesVersion, 1) }
 // replica permanently. The version only increases, so a replica that lags may refuse too many
 // commands, but never too few.
 func (g *Tables) Gate(c *logpb.Command) error {
-	needed, active := (*g.CommandVersion)(c), g.State.ActiveVersion
-	if needed >= rule.Protocol4 {
-		active = g.RulesVersion()
-	}
-	if needed > active && c.GetActivateVersion() == nil {
+	if needed, active := rule.CommandVersion(c), g.RulesVersion(); needed > active && c.GetActivateVersion() == nil {
 		return core.Refuse(core.CodeUnsupported, "needs protocol version %d; the registry is at %d until every replica announced more", needed, active)
 	}
 	return nil
