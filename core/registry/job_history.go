@@ -84,20 +84,15 @@ type JobProblem struct {
 // Problems returns the problems of all jobs at a wall time in Unix nanoseconds, sorted by scope.
 func (l *JobListing) Problems(wallNs int64) (all []JobProblem) {
 	for _, job := range l.jobs {
-		all = append(all, JobHistory{tables.HistoryOf(job)}.ProblemsWithClocks(wallNs, l.shift)...)
+		all = append(all, JobHistory{tables.HistoryOf(job)}.Problems(wallNs, l.shift)...)
 	}
 	slices.SortStableFunc(all, func(a, b JobProblem) int { return cmp.Compare(a.Scope, b.Scope) })
 	return all
 }
 
 // Problems returns the problems of the job at a wall time in Unix nanoseconds: at most one for its named keys, and one
-// for each schedule. It assumes that no time zone changes its clocks.
-func (h JobHistory) Problems(wallNs int64) (all []JobProblem) {
-	return h.ProblemsWithClocks(wallNs, nil)
-}
-
-// ProblemsWithClocks is like [JobHistory.Problems], but allows for the changes of the clocks that shift reports.
-func (h JobHistory) ProblemsWithClocks(wallNs int64, shift ClockShift) (all []JobProblem) {
+// for each schedule. shift reports the changes of the clocks in time zones; nil means that there are none.
+func (h JobHistory) Problems(wallNs int64, shift ClockShift) (all []JobProblem) {
 	for _, schedule := range append([]string{""}, h.keys.Schedules()...) {
 		p := cmp.Or(h.hung(schedule, wallNs), h.failed(schedule, wallNs), h.overdue(schedule, wallNs, shift))
 		if p != nil && (p.Kind == core.JobHung || h.RecordedSchedule(schedule) == schedule) {

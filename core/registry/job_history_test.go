@@ -105,7 +105,7 @@ func TestAJobThatNeverSucceededBecomesOverdue(t *testing.T) {
 		s := registrytest.ScriptAt(t, 6, "open a", "stand 1 scope=job declare=1")
 		want := func(after time.Duration, n int) {
 			t.Helper()
-			got := s.Reg.JobHistory("job").Problems(int64(s.Wall + after))
+			got := s.Reg.JobHistory("job").Problems(int64(s.Wall+after), nil)
 			if len(got) != n || n > 0 && (got[0].Kind != core.JobOverdue || got[0].Key != "") {
 				t.Errorf("%s has the problems %v after %v, want %d", keys[0], got, after, n)
 			}

@@ -100,7 +100,7 @@ func (l *JobListing) ByHealth(wallNs int64) (troubled, others *JobListing) {
 	troubled, others = &JobListing{ownDates: l.ownDates, shift: l.shift}, &JobListing{ownDates: l.ownDates, shift: l.shift}
 	for _, job := range l.jobs {
 		into := others
-		if len((JobHistory{tables.HistoryOf(job)}).ProblemsWithClocks(wallNs, l.shift)) > 0 {
+		if len((JobHistory{tables.HistoryOf(job)}).Problems(wallNs, l.shift)) > 0 {
 			into = troubled
 		}
 		into.jobs = append(into.jobs, job)

@@ -102,7 +102,7 @@ func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsRespon
 	for i, status := range found {
 		job := wire.JobProto(status)
 		job.NextPeriod = jobs.NextPeriod(status)
-		job.Problems = wire.JobProblemsProto(histories[i].ProblemsWithClocks(time.Now().UnixNano(), health.ClockShift))
+		job.Problems = wire.JobProblemsProto(histories[i].Problems(time.Now().UnixNano(), health.ClockShift))
 		if scope == "" {
 			job.CompletedKeys = nil
 		} else {

@@ -164,7 +164,7 @@ func TestAliasesOfAZoneAreOneSchedule(t *testing.T) {
 		s.as(c.b).wantBegin(day(22), core.KeySuperseded, 0)
 		s.wantBegin(day(23), core.KeyDue, 1)
 		s.finish("")
-		if got := s.g.JobHistory("job").Problems(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()); len(got) != 1 || got[0].Key != day(23) {
+		if got := s.g.JobHistory("job").Problems(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano(), nil); len(got) != 1 || got[0].Key != day(23) {
 			t.Errorf("%v: the problems are %v, want only that of the latest run", c, got)
 		}
 	}

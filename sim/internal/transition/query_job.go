@@ -39,7 +39,7 @@ func (q queries) jobs() {
 	var problems []registry.JobProblem
 	for _, j := range jobs {
 		own := problemsOf(j, wall)
-		q.answer("the number of problems of "+j.Scope, len(q.g.JobHistory(j.Scope).Problems(wall)), len(own))
+		q.answer("the number of problems of "+j.Scope, len(q.g.JobHistory(j.Scope).Problems(wall, nil)), len(own))
 		problems = append(problems, own...)
 	}
 	got := listing.Problems(wall)
