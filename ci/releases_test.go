@@ -95,8 +95,13 @@ func TestEveryReleaseHasAFixtureOutsideTheModule(t *testing.T) {
 }
 
 func TestAMissingFixtureIsFound(t *testing.T) {
-	for missing, want := range map[string]string{"": "", "0.1.tar.gz": "release 0.1 has no fixture", "go.mod": "users would download"} {
-		tree := fstest.MapFS{releaseList: {Data: []byte("0.1 abc1234 1 3\n")}, fixtureDir + "/0.1.tar.gz": {}, fixtureDir + "/go.mod": {}}
+	for missing, want := range map[string]string{
+		"": "", "0.1.tar.gz": "release 0.1 lacks a fixture", "0.2-schemas.tar.xz": "release 0.2 lacks a fixture", "go.mod": "users would download",
+	} {
+		tree := fstest.MapFS{releaseList: {Data: []byte("0.1 abc1234 1 3\n0.2 def5678 2 1\n")}, fixtureDir + "/go.mod": {}}
+		for name := range strings.FieldsSeq("0.1.tar.gz 0.1-stores.tar.xz 0.1-guards.tar.xz 0.2.tar.gz 0.2-stores.tar.xz 0.2-guards.tar.xz 0.2-schemas.tar.xz") {
+			tree[fixtureDir+"/"+name] = &fstest.MapFile{}
+		}
 		delete(tree, fixtureDir+"/"+missing)
 		wantProblem(t, fixtureProblems(t, tree), want)
 	}
@@ -110,8 +115,14 @@ func fixtureProblems(t *testing.T, tree fs.FS) (problems []string) {
 		t.Fatal(err)
 	}
 	for _, r := range releaseLine.FindAllStringSubmatch(string(list), -1) {
-		if _, err := fs.Stat(tree, fixtureDir+"/"+r[1]+".tar.gz"); err != nil {
-			problems = append(problems, fmt.Sprintf("release %s has no fixture: %v; restore it from git, or run ci/compat --write-fixtures for a new release", r[1], err))
+		kinds := []string{".tar.gz", "-stores.tar.xz", "-guards.tar.xz"}
+		if r[3] != "1" { // The schemas of format 1 are only imported.
+			kinds = append(kinds, "-schemas.tar.xz")
+		}
+		for _, kind := range kinds {
+			if _, err := fs.Stat(tree, fixtureDir+"/"+r[1]+kind); err != nil {
+				problems = append(problems, fmt.Sprintf("release %s lacks a fixture: %v; restore it from git, or run ci/compat --write-fixtures for a new release", r[1], err))
+			}
 		}
 	}
 	if _, err := fs.Stat(tree, fixtureDir+"/go.mod"); err != nil {

@@ -2,7 +2,7 @@
 // Run it in the root of the module. docs/internals/protocols.md explains it.
 //
 //	go run ./ci/protocols check
-//	go run ./ci/protocols [-first N] [-seeds N] [-quick] record RELEASE...
+//	go run ./ci/protocols [-first N] [-seeds N] [-quick] record RELEASE
 package main
 
 import (
@@ -23,26 +23,26 @@ func main() {
 	flag.Uint64Var(&r.seeds, "seeds", 100, "how many generated logs to try")
 	flag.BoolVar(&r.quick, "quick", false, "try only scripts and generated logs, and do not run the registry's tests or the simulator")
 	flag.Parse()
-	if checks, records := flag.Arg(0) == "check" && flag.NArg() == 1, flag.Arg(0) == "record" && flag.NArg() > 1; !checks && !records {
-		fmt.Fprintln(os.Stderr, "usage: protocols check | protocols [FLAG...] record RELEASE...")
+	if checks, records := flag.Arg(0) == "check" && flag.NArg() == 1, flag.Arg(0) == "record" && flag.NArg() == 2; !checks && !records {
+		fmt.Fprintln(os.Stderr, "usage: protocols check | protocols [FLAG...] record RELEASE")
 		flag.PrintDefaults()
 		os.Exit(64)
 	}
-	if err := run(&r, flag.Args()[1:]); err != nil {
+	if err := run(&r, flag.Arg(1)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// run records the given releases. Without any, it checks the logs.
-func run(r *recorder, versions []string) error {
+// run records the release with the given version. Without a version, it checks the logs.
+func run(r *recorder, version string) error {
 	releases, err := recorded.Releases(".")
 	if err != nil {
 		return fmt.Errorf("%w; run this command in the root of the module", err)
 	}
-	chosen, err := named(releases, versions)
-	if err != nil {
-		return err
+	last := releases[len(releases)-1]
+	if version != "" && version != last.Version {
+		return fmt.Errorf("cannot record release %q; name the last one in tests/compat/releases.txt, which is %s", version, last.Version)
 	}
 	if r.dir, err = filepath.Abs(workDirectory); err != nil {
 		return err
@@ -50,10 +50,10 @@ func run(r *recorder, versions []string) error {
 	if err := buildWorker(r.dir, releases); err != nil {
 		return err
 	}
-	if len(chosen) == 0 {
+	if version == "" {
 		return worker(r.dir, "check")
 	}
-	return r.recordAll(chosen)
+	return r.record(last)
 }
 
 func worker(dir string, args ...string) error {

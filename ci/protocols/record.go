@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/ci/protocols/recorded"
@@ -24,34 +23,6 @@ type recorder struct {
 	dir          string
 	first, seeds uint64
 	quick        bool
-}
-
-func named(releases []recorded.Release, versions []string) (chosen []recorded.Release, _ error) {
-	for _, version := range versions {
-		i := slices.IndexFunc(releases, func(r recorded.Release) bool { return r.Version == version })
-		if i < 0 {
-			return nil, fmt.Errorf("cannot record release %q; name one from tests/compat/releases.txt, %s or later", version, releases[0].Version)
-		}
-		chosen = append(chosen, releases[i])
-	}
-	return chosen, nil
-}
-
-func (r *recorder) recordAll(releases []recorded.Release) (err error) {
-	var taps []string
-	if !r.quick {
-		path, err := r.tapTests()
-		if err != nil {
-			return err
-		}
-		taps = []string{path}
-	}
-	for _, release := range releases {
-		if failure := r.record(release, taps); failure != nil {
-			err = errors.Join(err, fmt.Errorf("release %s: %w", release.Version, failure))
-		}
-	}
-	return err
 }
 
 // runTapped runs a program with a tapped registry, and returns the file with its entries.
@@ -72,7 +43,15 @@ func (r *recorder) tapTests() (string, error) {
 	return r.runTapped("tests", "go", "test", overlay, "-vet=off", "-short", "-count=1", "-p=1", "-parallel=1", "-skip=Recorded|^Fuzz", "./core/registry/...")
 }
 
-func (r *recorder) record(release recorded.Release, taps []string) error {
+func (r *recorder) record(release recorded.Release) error {
+	var taps []string
+	if !r.quick {
+		path, err := r.tapTests()
+		if err != nil {
+			return err
+		}
+		taps = []string{path}
+	}
 	program, err := r.build(release)
 	if err != nil {
 		return err
@@ -83,7 +62,7 @@ func (r *recorder) record(release recorded.Release, taps []string) error {
 		if err != nil {
 			return err
 		}
-		taps = append(slices.Clip(taps), path)
+		taps = append(taps, path)
 	}
 	chosen := filepath.Join(r.dir, "chosen.gob.gz")
 	args := []string{fmt.Sprint("-protocol=", release.Protocol), fmt.Sprint("-first=", r.first), fmt.Sprint("-seeds=", r.seeds), "choose", chosen}

@@ -11,7 +11,7 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// placement is the part of [contents] that needs [placementProtocol].
+// placement is the part of [contents] that needs [release.hasPlacement].
 type placement struct {
 	Assignments  []assignment `json:",omitempty"`
 	DrainedZones []string     `json:",omitempty"`
@@ -22,46 +22,38 @@ type assignment struct {
 	CoordinatorFence                                       uint64
 }
 
-// grantAssignments lets members act as a coordinator, if nodes of r know that grant. Call it before the nodes start.
-func (c *cluster) grantAssignments(r *source) {
+// grantAssignments lets members act as a coordinator. Call it before the nodes start.
+func (c *cluster) grantAssignments() {
 	c.t.Helper()
-	if r.hasPlacement() {
-		c.settings.Leadership = strings.Replace(c.settings.Leadership, `scopes: ["*"]`, `scopes: ["*", {id: coordinator, assigns: ["*"]}]`, 1)
-		must(c.t, c.local.Configure(c.settings))
-	}
+	c.settings.Leadership = strings.Replace(c.settings.Leadership, `scopes: ["*"]`, `scopes: ["*", {id: coordinator, assigns: ["*"]}]`, 1)
+	must(c.t, c.local.Configure(c.settings))
 }
 
-// storePlacement lets the CLI of r store a zone preference, the drain of a zone, the cordon of a process, and an
-// assignment to a process, if r has these. All names contain prefix.
-func (c *cluster) storePlacement(r *source, prefix string) {
+// storePlacement lets the CLI of the last release store a zone preference, the drain of a zone, the cordon of a process, and an
+// assignment to a process. All names contain prefix.
+func (c *cluster) storePlacement(prefix string) {
 	c.t.Helper()
-	if !r.hasPlacement() {
-		return
-	}
 	scope := prefix + "/placed"
-	c.omnirelay(r, "mesh", "scopes", "declare", scope, "--zones", "eu-a,eu-b", "--stable-for", "2m")
-	c.omnirelay(r, "mesh", "scopes", "declare", prefix+"/spread", "--spread", "--zone-label", "rack")
-	assigned, spare := c.startProcess(r, scope, prefix+"-assigned", "eu-b"), c.startProcess(r, prefix+"/spare", prefix+"-spare", prefix+"-drained")
+	c.omnirelay(released, "mesh", "scopes", "declare", scope, "--zones", "eu-a,eu-b", "--stable-for", "2m")
+	c.omnirelay(released, "mesh", "scopes", "declare", prefix+"/spread", "--spread", "--zone-label", "rack")
+	assigned, spare := c.startProcess(released, scope, prefix+"-assigned", "eu-b"), c.startProcess(released, prefix+"/spare", prefix+"-spare", prefix+"-drained")
 	assigned.awaitFence()
 	spare.awaitFence()
-	c.wantCode(0, c.meshRun(r, "coordinator", nil, r.program(c.t, "omnirelay"), "mesh", "assignments", "set", scope+"="+prefix+"-assigned"))
-	c.omnirelay(r, "mesh", "peers", "cordon", prefix+"-spare")
-	c.omnirelay(r, "mesh", "zones", "drain", prefix+"-drained", "--no-wait")
+	c.wantCode(0, c.meshRun(released, "coordinator", nil, released.program(c.t, "omnirelay"), "mesh", "assignments", "set", scope+"="+prefix+"-assigned"))
+	c.omnirelay(released, "mesh", "peers", "cordon", prefix+"-spare")
+	c.omnirelay(released, "mesh", "zones", "drain", prefix+"-drained", "--no-wait")
 	for _, p := range []*call{assigned, spare} {
 		p.tell("")
 		c.wantCode(0, p)
 	}
 }
 
-// storeDrainedShards lets workers of r with capacities own and drain shards, if r has these. The shards then remember their
-// former owners.
-func (c *cluster) storeDrainedShards(r *source, service string) {
+// storeDrainedShards lets workers of the last release own and drain shards. The shards then remember their former owners.
+func (c *cluster) storeDrainedShards(service string) {
 	c.t.Helper()
-	if r.hasProtocol(drainProtocol) {
-		cmd := exec.Command(r.program(c.t, "drain"), service)
-		cmd.Env = c.environment()
-		c.wantCode(0, c.startCall(cmd))
-	}
+	cmd := exec.Command(released.tool(c.t, "drain"), service)
+	cmd.Env = c.environment()
+	c.wantCode(0, c.startCall(cmd))
 }
 
 // startProcess starts a named process in a zone. It campaigns for a scope, and ends when it leads and its input has ended.
@@ -106,12 +98,12 @@ func (c *cluster) placement(s *source) (all placement) {
 }
 
 // wantPlacementContinues checks that the assignment of [cluster.storePlacement] takes its scope from a process in the
-// preferred zone.
-func (c *cluster) wantPlacementContinues(prefix string) {
+// preferred zone. Both use the CLI of s.
+func (c *cluster) wantPlacementContinues(s *source, prefix string) {
 	c.t.Helper()
-	other := c.startProcess(today, prefix+"/placed", prefix+"-other", "eu-a")
+	other := c.startProcess(s, prefix+"/placed", prefix+"-other", "eu-a")
 	other.awaitFence()
-	assigned := c.startProcess(today, prefix+"/placed", prefix+"-assigned", "eu-b")
+	assigned := c.startProcess(s, prefix+"/placed", prefix+"-assigned", "eu-b")
 	assigned.awaitFence()
 	other.awaitExit()
 	assigned.tell("")

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"testing"
 )
 
@@ -52,23 +51,6 @@ func (s *source) keep(path string, inputs []string, build func(path string) erro
 		}
 	}
 	return os.Symlink(kept, path)
-}
-
-// results holds the functions that [shared] has been given, by their keys.
-var results sync.Map
-
-// shared calls work once for each key, and gives its result to all callers. Otherwise each new release would repeat it.
-func shared(key string, work func() (string, error)) (string, error) {
-	result, _ := results.LoadOrStore(key, sync.OnceValues(work))
-	return result.(func() (string, error))()
-}
-
-// printedOnce returns the lines that a command prints, and runs it only the first time.
-func printedOnce(t *testing.T, program string, args ...string) []string {
-	t.Helper()
-	out, err := shared(fmt.Sprintf("%s %q", program, args), func() (string, error) { return run(".", program, args...) })
-	must(t, err)
-	return contentLines(out)
 }
 
 func TestOnlyAReleaseWithTheSameInputsIsKept(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 // patience bounds every wait. The harness stretches it for loaded machines.
 const patience = 10 * time.Second
 
-// commonSettings are valid in every release. Nodes lead three scopes, and members may lead any other.
+// commonSettings let nodes lead three scopes, and members any other.
 const commonSettings = `scopes: [global-control]
 shards: [{namespace: nodes, from: "0", to: "1"}]
 access:
@@ -33,16 +33,15 @@ access:
 // longLeases keeps nodes from losing their scopes on a loaded machine.
 const longLeases = "leaseDuration: 30s\nmaxElectionWindow: 1m\n"
 
-// A cluster is a set of nodes, each of which can run the leaderd of any source.
+// A cluster is a set of nodes, each of which can run the leaderd of either source.
 type cluster struct {
 	*harness.Cluster
-	t           *testing.T
-	dir         string
-	local       *localcluster.Cluster
-	admin       *http.Client
-	member      *http.Client // has the certificate that the cluster file gives to members
-	settings    localcluster.Settings
-	stepOutputs map[string]string // what each step of one program's job scenarios printed
+	t        *testing.T
+	dir      string
+	local    *localcluster.Cluster
+	admin    *http.Client
+	member   *http.Client // has the certificate that the cluster file gives to members
+	settings localcluster.Settings
 
 	// A registry in direct mode has no nodes. It has only t, dir and these fields.
 	store     string        // its URL
@@ -52,10 +51,17 @@ type cluster struct {
 // newCluster writes the certificates and configurations of nodes on free ports. It does not start the nodes.
 func newCluster(t *testing.T, nodes int, settings localcluster.Settings) *cluster {
 	t.Helper()
-	today.program(t, "leaderd") // A build in the middle of a test would keep a node down for minutes.
+	buildPrograms(t)
 	listeners, err := localcluster.FreeListeners(nodes)
 	must(t, err)
 	return newClusterAt(t, listeners, settings)
+}
+
+// buildPrograms builds the programs of both sources, before a test holds a lease or a lock.
+func buildPrograms(t *testing.T) {
+	t.Helper()
+	today.program(t, "leaderd")
+	released.program(t, "leaderd")
 }
 
 func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings localcluster.Settings) *cluster {
@@ -85,14 +91,6 @@ func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings loc
 	return c
 }
 
-// in returns the same cluster for use in a subtest.
-func (c *cluster) in(t *testing.T) *cluster {
-	t.Helper()
-	same := *c
-	same.t = t
-	return &same
-}
-
 // startServer starts a private store server, which ends with the test.
 func startServer(t *testing.T, kind storeserver.Kind) *storeserver.Server {
 	t.Helper()
@@ -120,6 +118,11 @@ func (c *cluster) start(s *source) {
 	for _, n := range c.Nodes {
 		must(c.t, n.Node.Start(s.program(c.t, "leaderd")))
 	}
+	c.awaitStarted()
+}
+
+func (c *cluster) awaitStarted() {
+	c.t.Helper()
 	for _, n := range c.Nodes {
 		c.awaitReady(n)
 	}
@@ -157,6 +160,8 @@ func (c *cluster) kill() {
 		}
 	}
 }
+
+func (c *cluster) dataDir(n *harness.Node) string { return filepath.Join(c.dir, n.ID) }
 
 // configFlags returns a --config flag for each node.
 func (c *cluster) configFlags() (flags []string) {

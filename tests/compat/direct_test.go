@@ -25,6 +25,7 @@ const restoredTTL = 4 * time.Second
 // directRegistry returns the registry in direct mode that a server holds in its default place.
 func directRegistry(t *testing.T, server *storeserver.Server) *cluster {
 	t.Helper()
+	buildPrograms(t)
 	url := server.URL()
 	if server.Kind() != storeserver.Postgres {
 		url = fmt.Sprintf("%s://%s", server.Kind(), url)
@@ -32,52 +33,9 @@ func directRegistry(t *testing.T, server *storeserver.Server) *cluster {
 	return &cluster{t: t, dir: t.TempDir(), store: url, directTTL: longTTL}
 }
 
-// eachDirectStore runs check in parallel for each release with direct mode and each store.
-func eachDirectStore(t *testing.T, check func(t *testing.T, r *source, kind storeserver.Kind)) {
-	t.Helper()
-	eachReleaseWithPlacement(t, func(t *testing.T, r *source) {
-		for _, kind := range directStores {
-			t.Run(string(kind), func(t *testing.T) {
-				t.Parallel()
-				check(t, r, kind)
-			})
-		}
-	})
-}
-
 // directFiles names the files of a fixture that hold the dump of a store, and the contents of its registry.
 func directFiles(kind storeserver.Kind) (dump, contents string) {
 	return fmt.Sprintf("direct-%s.dump", kind), fmt.Sprintf("direct-%s.json", kind)
-}
-
-// writeDirectRegistries lets copies of r fill a registry in each store, and returns the names of the files that it
-// has written to dir. The last copy is killed while it leads.
-func writeDirectRegistries(t *testing.T, r *source, dir string) (names []string) {
-	t.Helper()
-	for _, kind := range directStores {
-		server := startServer(t, kind)
-		c := directRegistry(t, server)
-		var done work
-		c.storeWork(r, "early", &done)
-		c.storePlacement(r, "early")
-		for i := range 80 { // These runs exceed the 384 entries at which a copy takes a snapshot.
-			c.wantRun(caller{source: r, language: goSDK}, job{Scope: "many-keys", Key: strconv.Itoa(i)}, "succeed")
-		}
-		c.storeWork(r, "late", &done)
-		c.storePlacement(r, "late")
-		c.omnirelay(r, "mesh", "peers", "cordon", "spare", "--force", "--why", "maintenance")
-		c.directTTL = restoredTTL
-		leader := c.startCall(caller{source: r, language: goSDK}.command(c, "run", "work"))
-		leader.awaitLine("leading ")
-		stored := c.directContents(r)
-		stored.work = done
-		leader.Kill()
-		dump, contents := directFiles(kind)
-		dumpStore(t, server, filepath.Join(dir, dump))
-		writeJSON(t, filepath.Join(dir, contents), stored)
-		names = append(names, dump, contents)
-	}
-	return names
 }
 
 // directContents reads a registry in direct mode with the CLI of s.
@@ -122,65 +80,97 @@ func (c *cluster) readJSON(s *source, into any, command ...string) {
 
 // TestDirectRegistriesOpenWhole loads a release's registry into a new server, as after a restore of the store.
 func TestDirectRegistriesOpenWhole(t *testing.T) {
-	eachDirectStore(t, func(t *testing.T, r *source, kind storeserver.Kind) {
-		server := startServer(t, kind)
-		c := directRegistry(t, server)
-		unpackFixture(t, r, c.dir)
-		dump, written := directFiles(server.Kind())
-		restoreStore(t, server, filepath.Join(c.dir, dump))
-		var stored contents
-		must(t, json.Unmarshal(readFile(t, c.dir, written), &stored))
-
-		c.directTTL = restoredTTL // The first copy also waits for its own TTL.
-		successor := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "work"))
-		if fence := successor.awaitFence(); fence <= stored.LastFence {
-			t.Errorf("the successor has fencing token %d, want one above %d", fence, stored.LastFence)
+	eachRelease(t, release.hasPlacement, func(t *testing.T, r release) {
+		for _, kind := range directStores {
+			t.Run(string(kind), func(t *testing.T) {
+				t.Parallel()
+				openDirectRegistry(t, r, startServer(t, kind))
+			})
 		}
-		if lost := lostContents(stored, c.directContents(today)); lost != "" {
-			t.Fatalf("the registry differs from what the release stored (-stored +opened):\n%s", lost)
-		}
-		successor.Signal(syscall.SIGTERM)
-		successor.awaitExit()
-		c.directTTL = longTTL
-		c.wantJobsContinue(r, stored.work)
 	})
 }
 
-// TestCopiesShareARegistry runs copies of a release and of the working tree together in the release's registry, until an
+// openDirectRegistry reads the registry with queries, which must leave its protocol alone. A copy that campaigns must raise it.
+func openDirectRegistry(t *testing.T, r release, server *storeserver.Server) {
+	c := directRegistry(t, server)
+	r.unpack(t, mainFixture, c.dir)
+	dump, written := directFiles(server.Kind())
+	restoreStore(t, server, filepath.Join(c.dir, dump))
+	stored := storedContents(t, c.dir, written)
+	wantStored := func(when string, protocol int) {
+		t.Helper()
+		if lost := lostContents(stored, c.directContents(today)); lost != "" {
+			t.Fatalf("%s, the registry differs from what the release stored (-stored +opened):\n%s", when, lost)
+		}
+		if got := c.directProtocol(); got != protocol {
+			t.Fatalf("%s, the registry is at protocol %d, want %d", when, got, protocol)
+		}
+	}
+	wantStored("after queries", r.protocol)
+
+	c.directTTL = restoredTTL // The first copy also waits for its own TTL.
+	successor := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "work"))
+	if fence := successor.awaitFence(); fence <= stored.LastFence {
+		t.Errorf("the successor has fencing token %d, want one above %d", fence, stored.LastFence)
+	}
+	wantStored("after an election", max(r.protocol, oldestServedProtocol))
+	successor.Signal(syscall.SIGTERM)
+	successor.awaitExit()
+	c.directTTL = longTTL
+	c.wantJobsContinue(r, stored.work)
+}
+
+// oldestServedProtocol is the protocol to which a copy raises an older registry.
+const oldestServedProtocol = 10
+
+func (c *cluster) directProtocol() int {
+	c.t.Helper()
+	var upgrade struct{ From int }
+	must(c.t, json.Unmarshal([]byte(c.omnirelay(today, "store", "upgrade", "--dry-run", "-o", "json", "--timeout", harness.Within(patience).String())), &upgrade))
+	return upgrade.From
+}
+
+// TestCopiesShareARegistry runs copies of the last release and of the working tree together in the release's registry, until an
 // operator upgrades it.
 func TestCopiesShareARegistry(t *testing.T) {
-	eachDirectStore(t, func(t *testing.T, r *source, kind storeserver.Kind) {
-		skipUnlessLive(t, r)
-		if !isLiveStore(string(kind)) {
-			t.Skip("-short leaves out this store")
-		}
-		c := directRegistry(t, startServer(t, kind))
-		c.shareRegistry(r, today)
-		protocol := protocolOf(t, today)
-		if r.protocol == protocol {
-			return // There is nothing to upgrade.
-		}
-
-		current := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "current"))
-		current.awaitFence()
-		if status := c.omnirelay(today, "status"); !strings.Contains(status, "store upgrade") {
-			t.Errorf("status does not offer the upgrade:\n%s", status)
-		}
-		c.omnirelay(today, "store", "upgrade")
-		if status := c.omnirelay(today, "status", "--nodes"); strings.Contains(status, "store upgrade") {
-			t.Errorf("status still offers the upgrade:\n%s", status)
-		}
-		for _, p := range []caller{{source: r, language: goSDK}, {source: r, language: meshRun}} {
-			old := c.startCall(p.command(c, "run", "old"))
-			if old.awaitExit(); !strings.Contains(old.said(), "needs protocol version "+protocol) {
-				t.Errorf("%s is not refused by name:\n%s", p, old.said())
+	t.Parallel()
+	for _, kind := range directStores {
+		t.Run(string(kind), func(t *testing.T) {
+			if testing.Short() && kind != storeserver.Postgres {
+				t.Skip("-short leaves out this store")
 			}
+			t.Parallel()
+			c := directRegistry(t, startServer(t, kind))
+			c.shareRegistry(released, today)
+			if protocol := protocolOf(t, today); protocol != lastRelease().protocol {
+				c.upgradeRegistry(protocol)
+			}
+		})
+	}
+}
+
+// upgradeRegistry raises the protocol under a leader. Copies of the last release must then be refused.
+func (c *cluster) upgradeRegistry(protocol int) {
+	t := c.t
+	current := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "current"))
+	current.awaitFence()
+	if status := c.omnirelay(today, "status"); !strings.Contains(status, "store upgrade") {
+		t.Errorf("status does not offer the upgrade:\n%s", status)
+	}
+	c.omnirelay(today, "store", "upgrade")
+	if status := c.omnirelay(today, "status", "--nodes"); strings.Contains(status, "store upgrade") {
+		t.Errorf("status still offers the upgrade:\n%s", status)
+	}
+	for _, p := range []caller{{source: released, language: goSDK}, {source: released, language: meshRun}} {
+		old := c.startCall(p.command(c, "run", "old"))
+		if old.awaitExit(); !strings.Contains(old.said(), fmt.Sprint("needs protocol version ", protocol)) {
+			t.Errorf("%s is not refused by name:\n%s", p, old.said())
 		}
-		c.wantRun(caller{source: today, language: meshRun}, job{Scope: "upgraded", Key: "v1"}, "succeed")
-		if current.Ended() || strings.Count("\n"+current.said(), "\nleading ") != 1 {
-			t.Errorf("the upgrade interrupted a leader:\n%s", current.said())
-		}
-	})
+	}
+	c.wantRun(caller{source: today, language: meshRun}, job{Scope: "upgraded", Key: "v1"}, "succeed")
+	if current.Ended() || strings.Count("\n"+current.said(), "\nleading ") != 1 {
+		t.Errorf("the upgrade interrupted a leader:\n%s", current.said())
+	}
 }
 
 // shareRegistry hands a scope from copy to copy of alternating sides. While each leads, the other side runs jobs.

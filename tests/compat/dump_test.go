@@ -3,11 +3,16 @@
 package compat_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"io"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/redis/go-redis/v9"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -15,10 +20,10 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-// A dumpedKey is a key of etcd with its value, or one of Redis with the result of DUMP.
+// A dumpedKey is a key of etcd or S3 with its value, or one of Redis with the result of DUMP.
 type dumpedKey struct{ Key, Value []byte }
 
-// dumpStore writes all data of a PostgreSQL, etcd or Redis server to a file that later versions of the server can load.
+// dumpStore writes all data of a server to a file that later versions of the server can load.
 func dumpStore(t *testing.T, server *storeserver.Server, path string) {
 	t.Helper()
 	var keys []dumpedKey
@@ -31,6 +36,16 @@ func dumpStore(t *testing.T, server *storeserver.Server, path string) {
 		must(t, err)
 		for _, kv := range all.Kvs {
 			keys = append(keys, dumpedKey{kv.Key, kv.Value})
+		}
+	case storeserver.S3:
+		store := s3Client(t, server)
+		for listed := range store.ListObjectsIter(t.Context(), storeserver.Bucket, minio.ListObjectsOptions{Recursive: true}) {
+			must(t, listed.Err)
+			content, err := store.GetObject(t.Context(), storeserver.Bucket, listed.Key, minio.GetObjectOptions{})
+			must(t, err)
+			value, err := io.ReadAll(content)
+			must(t, errors.Join(err, content.Close()))
+			keys = append(keys, dumpedKey{[]byte(listed.Key), value})
 		}
 	default:
 		store := redisClient(t, server)
@@ -62,6 +77,14 @@ func restoreStore(t *testing.T, server *storeserver.Server, path string) {
 		}
 		return
 	}
+	if server.Kind() == storeserver.S3 {
+		store := s3Client(t, server)
+		for _, k := range keys {
+			_, err := store.PutObject(t.Context(), storeserver.Bucket, string(k.Key), bytes.NewReader(k.Value), int64(len(k.Value)), minio.PutObjectOptions{})
+			must(t, err)
+		}
+		return
+	}
 	store := redisClient(t, server)
 	for _, k := range keys {
 		must(t, store.Restore(t.Context(), string(k.Key), 0, string(k.Value)).Err())
@@ -80,6 +103,14 @@ func redisClient(t *testing.T, server *storeserver.Server) *redis.Client {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: server.Address(), ReadTimeout: time.Minute})
 	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func s3Client(t *testing.T, server *storeserver.Server) *minio.Client {
+	t.Helper()
+	keys := credentials.NewStaticV4(storeserver.AccessKey, storeserver.SecretKey, "")
+	c, err := minio.New(server.Address(), &minio.Options{Creds: keys, Region: "us-east-1"})
+	must(t, err)
 	return c
 }
 

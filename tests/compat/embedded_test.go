@@ -14,29 +14,27 @@ import (
 // TestEmbeddedNodesUpgrade replaces the three processes of a program that calls node.Start, one at a time, with the
 // same program built against the working tree. Each process calls Once for the same key when it starts.
 func TestEmbeddedNodesUpgrade(t *testing.T) {
-	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
-		skipUnlessLive(t, r)
-		c := newCluster(t, 3, localcluster.Settings{Leadership: longLeases})
-		for _, n := range c.Nodes {
-			must(t, n.Node.Start(r.program(t, "app")))
-		}
-		for _, n := range c.Nodes {
-			c.awaitEmbedded(n, 0)
-		}
-		before := c.awaitEmbeddedLeader(0)
-		for _, n := range c.Nodes {
-			c.stop(n)
-			size := n.LogSize()
-			must(t, n.Node.Start(today.program(t, "app")))
-			c.awaitEmbedded(n, size)
-		}
-		c.awaitEmbeddedLeader(before)
-		c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
-		wantValidTrail(t, c.AwaitTrail(patience))
-		if runs := strings.Count(c.logs(), "ran here: true"); runs != 1 {
-			t.Errorf("the key ran %d times", runs)
-		}
-	})
+	t.Parallel()
+	c := newCluster(t, 3, localcluster.Settings{Leadership: longLeases})
+	for _, n := range c.Nodes {
+		must(t, n.Node.Start(released.program(t, "app")))
+	}
+	for _, n := range c.Nodes {
+		c.awaitEmbedded(n, 0)
+	}
+	before := c.awaitEmbeddedLeader(0)
+	for _, n := range c.Nodes {
+		c.stop(n)
+		size := n.LogSize()
+		must(t, n.Node.Start(today.program(t, "app")))
+		c.awaitEmbedded(n, size)
+	}
+	c.awaitEmbeddedLeader(before)
+	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+	wantValidTrail(t, c.AwaitTrail(patience))
+	if runs := strings.Count(c.logs(), "ran here: true"); runs != 1 {
+		t.Errorf("the key ran %d times", runs)
+	}
 }
 
 // awaitEmbedded waits until Once has returned in the process whose log starts at the given size.

@@ -45,6 +45,7 @@ type player struct {
 	*trial
 	name       string
 	language   language
+	line       []string // starts the program
 	newMachine bool
 	input      io.Writer
 	env        []string
@@ -62,22 +63,12 @@ func playerFile(name string) string {
 // playerCommands builds what the players of s need, and returns the command line for each language.
 func (s *source) playerCommands(t *testing.T) map[language][]string {
 	t.Helper()
-	program := s.once(t, "player", func(path string) error {
-		overlay, code := path+".json", playerFile("player.go")
-		if err := writeOverlay(overlay, map[string]string{filepath.Join(s.dir, "cmd/player/main.go"): code}); err != nil {
-			return err
-		}
-		return s.keep(path, []string{code}, func(target string) error {
-			_, err := run(s.dir, "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", "./cmd/player", target)
-			return err
-		})
-	})
 	cli := s.program(t, "omnirelay")
 	script := func(l language, interpreter, file string) []string {
-		return []string{"env", "OMNIRELAY_PROGRAM=" + cli, "COMPAT_MEMBER=" + caller{source: s, language: l}.compiled(t), interpreter, playerFile(file)}
+		return []string{"env", "OMNIRELAY_PROGRAM=" + cli, "COMPAT_MEMBER=" + caller{source: s, language: l}.library(t), interpreter, playerFile(file)}
 	}
 	return map[language][]string{
-		goSDK: {program}, meshRun: {cli, "mesh", "run", "--member-id=caller", "--isolation=none"},
+		goSDK: {s.tool(t, "player")}, meshRun: {cli, "mesh", "run", "--member-id=caller", "--isolation=none"},
 		pythonPackage: script(pythonPackage, interpreter(), "player.py"), nodePackage: script(nodePackage, "node", "player.mjs"),
 	}
 }
@@ -85,6 +76,7 @@ func (s *source) playerCommands(t *testing.T) map[language][]string {
 // newPlayer starts a player. On a new machine it has its own host name and boot id, and its children end with it.
 func (r *trial) newPlayer(l language, newMachine bool) *player {
 	a := &player{trial: r, name: fmt.Sprint(strings.TrimSuffix(string(l), "-package"), "-", len(r.players)), language: l, newMachine: newMachine}
+	a.line = r.commands[(len(r.players)+len(r.players)/len(playerLanguages))%len(r.commands)][l] // each language gets both sources
 	r.players, a.env, a.roundTrip = append(r.players, a), r.env, r.roundTrip
 	must(r.t, os.WriteFile(filepath.Join(r.dir, a.name+".boot"), []byte(rand.Text()), 0o600))
 	if l != meshRun {
@@ -112,7 +104,7 @@ func (a *player) command(args ...string) *exec.Cmd {
 		const enter = `mount -n --bind "$0.boot" /proc/sys/kernel/random/boot_id; hostname "$0"; exec "$@"`
 		line = []string{"unshare", "--mount", "--uts", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", enter, a.name}
 	}
-	line = append(append(line, a.commands[a.language]...), args...)
+	line = append(append(line, a.line...), args...)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir, cmd.Env = a.dir, a.env
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(a.group.Fd())}

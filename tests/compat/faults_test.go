@@ -3,7 +3,6 @@
 package compat_test
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -24,14 +23,14 @@ import (
 )
 
 var (
-	faultSeeds   = flag.String("seeds", "", "the seeds of TestFaults, such as 3,10..19")
-	faultRelease = flag.String("release", "", "run TestFaults on this release, 0.5 or later, instead of the working tree")
-	faultNodes   = flag.String("registry", "", "let this release run the nodes of TestFaults, and create its registries in direct mode")
-	faultLogs    = flag.String("logs", "", "the directory in which TestFaults saves every call and message of each seed")
+	faultSeeds = flag.String("seeds", "", "the seeds of TestFaults, such as 3,10..19")
+	faultLogs  = flag.String("logs", "", "the directory in which TestFaults saves every call and message of each seed")
 )
 
-// unstartedProtocol is the first that returns the attempt of a cancelled call.
-const unstartedProtocol = 8
+// firstMixedSeed begins the seeds that repeat those from 0 on in the middle of an upgrade. On a cluster, one or two nodes and
+// all players are of the last release, and a restart swaps each node's release. In direct mode, the last release creates the
+// registry, and the players alternate.
+const firstMixedSeed = 4000
 
 // onCluster stands for three nodes with Raft. The other registries are in direct mode.
 const onCluster storeserver.Kind = "cluster"
@@ -41,16 +40,19 @@ var faultRegistries = []storeserver.Kind{storeserver.Postgres, storeserver.Redis
 // TestFaults runs the locks and jobs of every client under faults, and applies the rules of package judge. A seed's
 // last digit chooses one of the [troubles], and 40 seeds in a row combine each with each registry. The seeds from
 // [firstFarSeed] on play [trial.distance] instead, those from [firstForgottenSeed] on [trial.forgotten], and those from
-// [firstHoldersSeed] on [trial.holders]. A seed fixes the calls and faults, but not how the processes interleave.
+// [firstHoldersSeed] on [trial.holders]; see also [firstMixedSeed].
+// A seed fixes the calls and faults, but not how the processes interleave.
 func TestFaults(t *testing.T) {
 	if *faultSeeds == "" {
 		t.Skip("needs -seeds; the CI step faults passes them")
 	}
-	s, commands := faultSource(t, cmp.Or(*faultNodes, *faultRelease)), faultSource(t, *faultRelease).playerCommands(t)
 	for _, seed := range parseSeeds(t, *faultSeeds) {
-		round, n := seed/len(troubles), seed%len(troubles)
+		round, n := seed%firstMixedSeed/len(troubles), seed%len(troubles)
 		trouble, kind := troubles[n], faultRegistries[(round+n)%len(faultRegistries)]
+		sources := []*source{today}
 		switch {
+		case seed >= firstMixedSeed:
+			sources = []*source{released, today}
 		case seed >= firstHoldersSeed:
 			trouble, kind = holdersTrouble(seed - firstHoldersSeed)
 		case seed >= firstForgottenSeed:
@@ -58,26 +60,20 @@ func TestFaults(t *testing.T) {
 		case seed >= firstFarSeed:
 			trouble, kind = farTrouble(seed - firstFarSeed)
 		}
+		var commands []map[language][]string
+		for _, s := range sources {
+			commands = append(commands, s.playerCommands(t))
+		}
+		if kind == onCluster {
+			commands = commands[:1] // Clients need nodes that are at least as new.
+		}
 		t.Run(fmt.Sprintf("%d-%s-%s", seed, trouble.name, kind), func(t *testing.T) {
 			t.Parallel()
-			r := &trial{source: s, commands: commands, group: newGroup(t), Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+			r := &trial{source: sources[0], sources: sources, commands: commands, group: newGroup(t), Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
 			r.startRegistry(t, kind, trouble)
 			r.run(trouble.play)
 		})
 	}
-}
-
-// faultSource returns a release, or the working tree for an empty name.
-func faultSource(t *testing.T, name string) *source {
-	t.Helper()
-	if name == "" {
-		return today
-	}
-	i := slices.IndexFunc(releases, func(r *source) bool { return r.name == name && r.hasProtocol(scopeCordonProtocol) })
-	if i < 0 {
-		t.Fatalf("invalid release %q: want a version in releases.txt, 0.5 or later", name)
-	}
-	return releases[i]
 }
 
 func parseSeeds(t *testing.T, list string) (seeds []int) {
@@ -102,14 +98,16 @@ type trial struct {
 	*rand.Rand
 	journal
 	group      group
-	source     *source // of the registry
-	commands   map[language][]string
-	server     *storeserver.Server  // nil on a cluster
-	proxies    []*storeserver.Proxy // between the players and the registry, or the nodes and their store
-	env        []string             // of the players
-	nearEnv    []string             // the same without the proxies
-	roundTrip  time.Duration        // of the players that start next
-	ttl        float64              // of the orders that follow
+	source     *source                 // of the operator's commands
+	sources    []*source               // of the nodes, in turn
+	starts     int                     // of nodes
+	commands   []map[language][]string // of the players, in turn
+	server     *storeserver.Server     // nil on a cluster
+	proxies    []*storeserver.Proxy    // between the players and the registry, or the nodes and their store
+	env        []string                // of the players
+	nearEnv    []string                // the same without the proxies
+	roundTrip  time.Duration           // of the players that start next
+	ttl        float64                 // of the orders that follow
 	players    []*player
 	background sync.WaitGroup
 }
@@ -139,7 +137,7 @@ func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, trouble troub
 		settings += strings.Replace(storeSettings(server), server.Address(), proxy(server.Address()), 1)
 	}
 	r.cluster = newCluster(t, 3, localcluster.Settings{Leadership: settings})
-	r.start(r.source)
+	r.startNodes()
 	environment := func(name string, file *client.Cluster) []string {
 		path := filepath.Join(r.dir, name)
 		must(t, os.WriteFile(path, localcluster.Encode(file), 0o600))
@@ -154,6 +152,14 @@ func (r *trial) startRegistry(t *testing.T, kind storeserver.Kind, trouble troub
 		file.Nodes[i].HTTP, file.Nodes[i].GRPC = "https://"+proxy(strings.TrimPrefix(n.HTTP, "https://")), proxy(n.GRPC)
 	}
 	r.env = environment("proxied.json", file)
+}
+
+func (r *trial) startNodes() {
+	for _, n := range r.Nodes {
+		must(r.t, n.Node.Start(r.sources[r.starts%len(r.sources)].program(r.t, "leaderd")))
+		r.starts++
+	}
+	r.awaitStarted()
 }
 
 func (r *trial) addServers() {
@@ -182,7 +188,7 @@ func (r *trial) run(play func(*trial)) {
 	r.lockEveryScope()
 	keys := r.keys()
 	h := r.history(r.server != nil)
-	h.Keys, h.KeepsAttempts = keys, !r.source.hasProtocol(unstartedProtocol)
+	h.Keys = keys
 	r.t.Logf("%d calls; the machine stalled for %.0f%% of the time; stalls at the end of a call excuse %d calls",
 		len(h.Calls), 100-100*h.End.Seconds()/time.Since(began).Seconds(), h.ExcusedByStalls())
 	r.report(h)

@@ -278,7 +278,7 @@ func (r *trial) setDown(down bool) {
 	case r.server == nil && down:
 		r.kill()
 	case r.server == nil:
-		r.start(r.source)
+		r.startNodes()
 	case down:
 		r.server.Kill()
 	default:

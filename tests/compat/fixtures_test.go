@@ -3,9 +3,9 @@
 package compat_test
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,132 +16,90 @@ import (
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/adapters/localcluster"
 	"github.com/omnirelay/leadership/adapters/raftlog"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-var writeFixtures = flag.Bool("write-fixtures", false, "write the fixtures of each release that has none")
-
-// The files in a fixture archive, beside the data directories node-1 to node-3, the files of guards and the
-// registries in direct mode. An archive holds no keys.
+// These files are in the fixtures, beside the data directories.
 const (
 	contentsFile = "contents.json"
 	backupFile   = "registry.backup"
+	dumpFile     = "store.dump"
 )
 
 const frequentSnapshots = "snapshotEntries: 100\n"
 
-func fixturePath(r *source) string {
-	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.name+".tar.gz")
-}
+// raftHosts are the addresses of the nodes in [mainFixture].
+var raftHosts = []string{"127.74.11.1", "127.74.11.2", "127.74.11.3"}
 
-// fixtureCluster returns three nodes at fixed loopback addresses, because the registry stores the addresses of its
+// fixtureCluster returns nodes at fixed loopback addresses, because the registry stores the addresses of its
 // nodes. A lock keeps other tests and other runs on this machine from using them at the same time.
-func fixtureCluster(t *testing.T) *cluster {
+func fixtureCluster(t *testing.T, settings string, hosts ...string) *cluster {
 	t.Helper()
-	today.program(t, "leaderd") // before other tests wait for the lock
-	harness.Await(t, time.Minute, "the addresses of the fixtures are free", func() error {
-		lock, err := disk.Lock(filepath.Join(os.TempDir(), fmt.Sprintf("leadership-compat-%d.lock", os.Getuid())))
+	buildPrograms(t)
+	harness.Await(t, time.Minute, "the addresses of the fixture are free", func() error {
+		lock, err := disk.Lock(filepath.Join(os.TempDir(), fmt.Sprintf("leadership-compat-%d-%s.lock", os.Getuid(), hosts[0])))
 		if err == nil {
 			t.Cleanup(func() { lock.Close() })
 		}
 		return err
 	})
 	var listeners []localcluster.Listeners
-	for i := range 3 {
-		listeners = append(listeners, localcluster.ListenersFrom(fmt.Sprint("127.74.11.", i+1), 17411))
+	for _, host := range hosts {
+		listeners = append(listeners, localcluster.ListenersFrom(host, 17411))
 	}
-	return newClusterAt(t, listeners, localcluster.Settings{Leadership: frequentSnapshots})
+	return newClusterAt(t, listeners, localcluster.Settings{Leadership: frequentSnapshots + settings})
 }
 
-// TestWriteFixtures runs only under ci/compat --write-fixtures. It never replaces a fixture.
-func TestWriteFixtures(t *testing.T) {
-	if !*writeFixtures {
-		t.Skip("run ci/compat --write-fixtures after adding a release")
-	}
-	eachRelease(t, func(t *testing.T, r *source) {
-		t.Run("outcomes", func(t *testing.T) { writeOutcomes(t, r) })
-		t.Run("data", func(t *testing.T) { writeData(t, r) })
-	})
-}
-
-func writeData(t *testing.T, r *source) {
+// storedContents returns what the release read from the registry in an unpacked fixture.
+func storedContents(t *testing.T, path ...string) (stored contents) {
 	t.Helper()
-	if _, err := os.Stat(fixturePath(r)); err == nil {
-		t.Skipf("%s exists", fixturePath(r))
-	}
-	c := fixtureCluster(t)
-	c.grantAssignments(r)
-	c.start(r)
-	leader, done := c.fillWithWork(r, shortTTL) // A restore may wait for the longest TTL in the backup.
-	// The logs differ in length.
-	c.Nodes[2].Kill()
-	c.post("/control/members/late/cordon", object{})
-	c.declare("billing/late")
-	all := c.Nodes
-	c.Nodes = all[:2]
-	written := c.contents(r)
-	written.work = done
-	c.Nodes = all
-	stored, err := json.Marshal(written)
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
-	if r.format >= jobsFormat {
-		for _, n := range all[:2] {
-			harness.Await(t, patience, n.ID+" has written audit.db", func() error { return c.recordsOnDisk(n, written.Records) })
-		}
-	}
-	// The nodes are killed, so that the next release has to replay their log and end a session.
-	c.kill()
-	leader.Kill()
-	files := []string{contentsFile, "node-1", "node-2", "node-3"}
-	if r.format > importedFormat { // that format had no backups
-		mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
-		files = append(files, backupFile)
-	}
-	for file, marks := range marksFiles(r) {
-		writeMarks(t, r, filepath.Join(c.dir, file), marks)
-		files = append(files, file)
-	}
-	if r.hasPlacement() {
-		files = slices.Concat(files, writePackageMarks(t, r, c.dir), writeGuardedDatabase(t, r, c.dir), writeDirectRegistries(t, r, c.dir))
-	}
-	mustRun(t, c.dir, "tar", append([]string{"-czf", fixturePath(r)}, files...)...)
-}
-
-// unpackFixture writes the files of a release's fixture to dir, and returns what its registry holds.
-func unpackFixture(t *testing.T, r *source, dir string) (stored contents) {
-	t.Helper()
-	if _, err := os.Stat(fixturePath(r)); err != nil {
-		t.Fatalf("%v; run ci/compat --write-fixtures and commit the file", err)
-	}
-	mustRun(t, dir, "tar", "--no-same-owner", "-xzf", fixturePath(r))
-	must(t, json.Unmarshal(readFile(t, dir, contentsFile), &stored))
+	must(t, json.Unmarshal(readFile(t, path...), &stored))
 	return stored
 }
 
+// The subtests run one after another, because they need the same addresses.
 func TestRaftDirectoriesOpenWhole(t *testing.T) {
-	eachReadableRelease(t, func(t *testing.T, r *source) {
-		c := fixtureCluster(t)
-		stored := unpackFixture(t, r, c.dir)
-		if r.format >= jobsFormat {
-			// This reads the release's own audit.db, before a node can refill it. The last node was killed early.
-			must(t, errors.Join(c.recordsOnDisk(c.Nodes[0], stored.Records), c.recordsOnDisk(c.Nodes[1], stored.Records)))
-		}
-		c.start(today)
-		c.wantWhole(r, stored)
-		c.wantWholeAfterRestart(r, stored)
-		c.wantWorkContinues(r, stored)
-	})
+	t.Parallel()
+	for _, r := range slices.DeleteFunc(slices.Clone(releases), release.needsImport) {
+		t.Run(r.name, func(t *testing.T) {
+			c := fixtureCluster(t, "", raftHosts...)
+			r.unpack(t, mainFixture, c.dir)
+			stored := storedContents(t, c.dir, contentsFile)
+			if r.hasJobs() {
+				// This reads the release's own audit.db, before a node can refill it. The last node was killed early.
+				must(t, errors.Join(c.recordsOnDisk(c.Nodes[0], stored.Records), c.recordsOnDisk(c.Nodes[1], stored.Records)))
+			}
+			c.wantBackupToChangeNothing(c.logFiles)
+			c.start(today)
+			c.wantWhole(r, stored)
+			c.wantWholeAfterRestart(r, stored)
+			c.wantWorkContinues(r, stored)
+		})
+	}
 }
 
-// wantWholeAfterRestart kills the nodes once they use the current data format. Each node's audit.db must hold the
-// release's records, which the API could also serve from memory, and the nodes must start again.
-func (c *cluster) wantWholeAfterRestart(r *source, stored contents) {
+// wantBackupToChangeNothing shows that a backup does not raise the protocol. data returns the stored data.
+func (c *cluster) wantBackupToChangeNothing(data func() string) {
 	c.t.Helper()
-	for _, n := range c.Nodes {
-		c.awaitProtocol(n, protocolOf(c.t, today))
+	before := data()
+	mustRun(c.t, c.t.TempDir(), today.program(c.t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
+	if data() != before {
+		c.t.Error("a backup has changed the stored data")
 	}
+}
+
+// logFiles returns the names and checksums of the files in the nodes' logs.
+func (c *cluster) logFiles() string {
+	c.t.Helper()
+	return mustRun(c.t, c.dir, "sh", "-c", "sha256sum node-*/log/*")
+}
+
+// wantWholeAfterRestart kills the nodes. Each node's audit.db must hold the release's records, which the API could also
+// serve from memory, and the nodes must start again.
+func (c *cluster) wantWholeAfterRestart(r release, stored contents) {
+	c.t.Helper()
 	for _, n := range c.Nodes {
 		harness.Await(c.t, patience, n.ID+" has the release's records on disk", func() error {
 			return c.recordsOnDisk(n, stored.Records)
@@ -149,7 +107,7 @@ func (c *cluster) wantWholeAfterRestart(r *source, stored contents) {
 	}
 	c.kill()
 	c.start(today)
-	if lost := lostContents(stored, c.contents(r)); lost != "" {
+	if lost := lostContents(stored, c.contents(r, today)); lost != "" {
 		c.t.Errorf("after a restart, the registry differs from what the release stored (-stored +opened):\n%s", lost)
 	}
 }
@@ -170,13 +128,46 @@ func (c *cluster) recordsOnDisk(n *harness.Node, want []object) error {
 }
 
 func TestBackupRestoresWhole(t *testing.T) {
-	eachReadableRelease(t, func(t *testing.T, r *source) {
+	eachRelease(t, release.opensByItself, func(t *testing.T, r release) {
 		dir := t.TempDir()
-		stored := unpackFixture(t, r, dir)
+		r.unpack(t, mainFixture, dir)
+		stored := storedContents(t, dir, contentsFile)
 		c := newCluster(t, 3, localcluster.Settings{})
 		mustRun(t, dir, today.program(t, "leaderd"), append([]string{"restore", backupFile}, c.configFlags()...)...)
 		c.start(today)
 		c.wantWhole(r, stored)
 		c.wantWorkContinues(r, stored)
+	})
+}
+
+// TestLongAuditFileOpensWhole needs the audit file of format 2, because neither the snapshot nor the log has the oldest records.
+func TestLongAuditFileOpensWhole(t *testing.T) {
+	eachRelease(t, func(r release) bool { return r.format == 2 }, func(t *testing.T, r release) {
+		c := fixtureCluster(t, "", "127.74.12.1")
+		r.unpack(t, auditFixture, c.dir)
+		var stored struct {
+			Records int
+			Digest  string // of each record's number and hash, as the release served them
+		}
+		must(t, json.Unmarshal(readFile(t, c.dir, "trail.json"), &stored))
+		if stored.Records <= core.MaxHistory {
+			t.Fatalf("the registry itself keeps all %d records", stored.Records)
+		}
+		for _, start := range []string{"first", "second"} {
+			c.start(today)
+			c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+			trail, digest := c.AwaitTrail(patience), sha256.New()
+			for _, record := range trail[:min(len(trail), stored.Records)] {
+				fmt.Fprintln(digest, record.Seq, record.Hash)
+			}
+			if fmt.Sprintf("%x", digest.Sum(nil)) != stored.Digest {
+				t.Fatalf("after the %s start, the records %d to %d do not begin with the release's %d", start, trail[0].Seq, trail[len(trail)-1].Seq, stored.Records)
+			}
+			wantValidTrail(t, trail)
+			if lost := lostContents(storedContents(t, c.dir, contentsFile), c.contents(r, today)); lost != "" {
+				t.Fatalf("the registry differs from what the release stored (-stored +opened):\n%s", lost)
+			}
+			c.kill()
+		}
 	})
 }

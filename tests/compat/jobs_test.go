@@ -92,18 +92,16 @@ func (c *cluster) wantDone(done []job, callers []caller) {
 	wantLines(c.t, c.repeated(done, callers))
 }
 
-// TestJobsCountAcrossReleases runs the clients of a release and today's clients against today's node. Work that a
+// TestJobsCountAcrossReleases runs the clients of the last release and today's clients against today's node. Work that a
 // client of one side has completed must count as done for the other side, and failed work must not.
 func TestJobsCountAcrossReleases(t *testing.T) {
-	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
-		skipUnlessLive(t, r)
-		for name, sides := range map[string][2]*source{"old client first": {r, today}, "new client first": {today, r}} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				jobsCountAcross(t, sides[0], sides[1])
-			})
-		}
-	})
+	t.Parallel()
+	for name, sides := range map[string][2]*source{"old client first": {released, today}, "new client first": {today, released}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			jobsCountAcross(t, sides[0], sides[1])
+		})
+	}
 }
 
 // jobsCountAcross checks the jobs of each language with the other side's SDK, CLI and client of that language. All
@@ -113,24 +111,15 @@ func jobsCountAcross(t *testing.T, first, second *source) {
 	c.start(today)
 	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
 	readers := map[language][]language{
-		goSDK: languages, meshRun: {goSDK, meshRun}, python: {goSDK, meshRun, pythonPackage}, nodeJS: {goSDK, meshRun, nodePackage},
+		goSDK: languages, meshRun: {goSDK, meshRun},
 		pythonPackage: {goSDK, meshRun, pythonPackage}, nodePackage: {goSDK, meshRun, nodePackage},
 	}
 	for _, p := range first.callers(languages...) {
 		c.wantDone(c.completeJobs("done", []caller{p}), second.callers(readers[p.language]...))
 		failed := c.wantRun(p, job{Scope: "failed/" + p.String(), Key: "v42"}, "fail")
-		c.wantRun(second.nearest(p.language), failed, "succeed")
+		c.wantRun(caller{source: second, language: p.language}, failed, "succeed")
 	}
 	wantValidTrail(t, c.AwaitTrail(patience))
-}
-
-// nearest returns the caller of a language. If s has no package yet, that is the file that users copied. If it no
-// longer has that file, it is the package.
-func (s *source) nearest(l language) caller {
-	if !s.speaks(l) {
-		l = map[language]language{pythonPackage: python, nodePackage: nodeJS, python: pythonPackage, nodeJS: nodePackage}[l]
-	}
-	return caller{source: s, language: l}
 }
 
 // TestJobCheckFindsRepeats erases the history of a job by retiring its scope.

@@ -1,24 +1,21 @@
 //go:build compat
 
-// Package compat_test checks that programs and stored data of every release work with the working tree.
-// Run it with ci/compat, which provides its tools. The promises are in docs/reference/compatibility.md.
+// Package compat_test checks the two promises of docs/reference/compatibility.md. Run it with ci/compat, which provides its tools.
 //
-// The tests build each release from git history, and compare these subjects as far as the release has them:
+// Stored data of every release must open whole. The release's own programs wrote it into testdata/fixtures, together with
+// what they read back; see [fixture].
 //
-//   - Names: the Go API, protobuf schemas and field numbers, commands, flags, settings, HTTP routes, JSON fields, metrics,
-//     and the exports, arguments and options of the Python and Node.js packages.
-//   - SQL migrations: released files must never change. New files are allowed.
-//   - Stored data: data directories, backups, a registry in each store and in direct mode, and the marks of the guards.
-//   - Upgrades: a rolling upgrade and a rollback, or for 0.1 the import; an upgrade of a program that embeds a node; and
-//     copies of both versions in one direct-mode registry.
-//   - Programs: the release's SDK, CLI, members and witness against current nodes, its examples against current packages,
-//     and jobs that one version completes and the other skips.
-//   - Outcomes: a name can stay while its meaning changes, so TestOutcomes repeats the scenarios in testdata/outcomes.
+// Only the last release is built from git history. The tests check that
+//
+//   - its examples and the programs of its manual compile and run against the working tree;
+//   - its commands, flags, settings, metrics, routes and schemas still exist, unless it hides them or calls them deprecated;
+//   - its clients work with today's nodes;
+//   - its nodes and copies work beside today's, in a rolling upgrade and a rollback.
 //
 // TestFaults uses the same builds to run the clients under faults; see docs/internals/checks.md.
 //
-// With -short, the tests still open the fixtures of every release, and compare its names outside the Go API. The Go API, upgrades,
-// programs and outcomes then cover only the newest release, on raft and PostgreSQL.
+// With -short, the tests still open every fixture and compare its contents. They then continue the stored work of a cluster on an
+// external store only for the last release, and share a registry in direct mode only on PostgreSQL.
 package compat_test
 
 import (
@@ -27,6 +24,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -35,7 +33,8 @@ const module = "github.com/omnirelay/leadership"
 
 var (
 	today    *source   // the working tree
-	releases []*source // oldest first
+	released *source   // the last release
+	releases []release // oldest first
 )
 
 func TestMain(m *testing.M) {
@@ -53,28 +52,20 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// loadSources unpacks every release of releases.txt below the directory work.
+// loadSources reads releases.txt, and unpacks the last release below the directory work.
 func loadSources(work string) error {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		return err
 	}
-	today = &source{name: "working-tree", dir: root, out: filepath.Join(work, "working-tree")}
-	list, err := os.ReadFile("releases.txt")
-	if err != nil {
+	if releases, err = readReleases(); err != nil {
 		return err
 	}
-	for _, line := range contentLines(string(list)) {
-		r := &source{}
-		if _, err := fmt.Sscanf(line, "%s %s %d %s", &r.name, &r.commit, &r.format, &r.protocol); err != nil {
-			return fmt.Errorf("releases.txt: invalid line %q: want a version, a commit, a format number and a protocol number", line)
-		}
-		r.out = filepath.Join(work, r.name)
-		r.dir = filepath.Join(r.out, "src")
-		if err := unpackRelease(root, r.commit, r.dir); err != nil {
-			return err
-		}
-		releases = append(releases, r)
+	last, out := lastRelease(), filepath.Join(work, "released")
+	today = &source{name: "working-tree", dir: root, out: filepath.Join(work, "working-tree")}
+	released = &source{name: last.name, commit: last.commit, dir: filepath.Join(out, "src"), out: out}
+	if err := unpackRelease(root, released.commit, released.dir); err != nil {
+		return err
 	}
 	return os.Mkdir(today.out, 0o700)
 }
@@ -90,31 +81,6 @@ func unpackRelease(repository, commit, dir string) error {
 	}
 	_, err := run(repository, "bash", "-o", "pipefail", "-c", `git archive "$0" | tar -x -C "$1"`, commit, dir)
 	return err
-}
-
-// eachRelease runs check for all releases in parallel.
-func eachRelease(t *testing.T, check func(t *testing.T, r *source)) {
-	t.Helper()
-	eachWhere(t, func(*source) bool { return true }, check)
-}
-
-// eachReadableRelease runs check in parallel for the releases whose data opens without leaderd import.
-func eachReadableRelease(t *testing.T, check func(t *testing.T, r *source)) {
-	t.Helper()
-	eachWhere(t, func(r *source) bool { return r.format > importedFormat }, check)
-}
-
-func eachWhere(t *testing.T, selected func(*source) bool, check func(t *testing.T, r *source)) {
-	t.Helper()
-	t.Parallel()
-	for _, r := range releases {
-		if selected(r) {
-			t.Run(r.name, func(t *testing.T) {
-				t.Parallel()
-				check(t, r)
-			})
-		}
-	}
 }
 
 // run runs a program in dir and returns its standard output. An error includes both outputs.
@@ -149,6 +115,13 @@ func readFile(t *testing.T, path ...string) []byte {
 	return data
 }
 
+// writeFile also creates the file's directory.
+func writeFile(t *testing.T, path, content string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(t, os.WriteFile(path, []byte(content), 0o600))
+}
+
 // contentLines returns the lines of text that are neither empty nor comments.
 func contentLines(text string) (lines []string) {
 	for line := range strings.Lines(text) {
@@ -159,10 +132,33 @@ func contentLines(text string) (lines []string) {
 	return lines
 }
 
+// missing returns the items of before that are not in now.
+func missing(before, now []string) []string {
+	return slices.DeleteFunc(slices.Clone(before), func(item string) bool { return slices.Contains(now, item) })
+}
+
+// wantKept checks that every item of a release is among those of the working tree.
+func wantKept(t *testing.T, what string, before, now []string) {
+	t.Helper()
+	if len(before) == 0 {
+		t.Fatalf("found no %s in the release", what)
+	}
+	if lost := missing(before, now); len(lost) > 0 {
+		t.Errorf("the working tree lacks these %s of the release:\n%s", what, strings.Join(lost, "\n"))
+	}
+}
+
+func wantLines(t *testing.T, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
 func TestMissingHistoryIsExplained(t *testing.T) {
 	clone := t.TempDir()
 	mustRun(t, clone, "git", "init", "--quiet")
-	err := unpackRelease(clone, releases[0].commit, t.TempDir())
+	err := unpackRelease(clone, released.commit, t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("a clone without the release gives the error %v", err)
 	}

@@ -3,23 +3,19 @@
 package compat_test
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/core"
 )
 
 // marksFiles returns the high-water marks in each guard file of a release's fixture.
-func marksFiles(r *source) map[string]map[string]uint64 {
+func marksFiles(r release) map[string]map[string]uint64 {
 	files := map[string]map[string]uint64{"marks": {"billing/eu": 7, "shard/work/0": 1<<53 - 1}}
-	if r.format >= jobsFormat {
+	if r.hasJobs() {
 		large := map[string]uint64{} // Above 1,024 marks, the file is a journal.
 		for i, scope := range shards("large", 1100) {
 			large[scope] = uint64(i + 2)
@@ -29,22 +25,18 @@ func marksFiles(r *source) map[string]map[string]uint64 {
 	return files
 }
 
-// writeMarks lets the guard of r store marks. It raises each mark twice, so that a journal has outdated lines.
-func writeMarks(t *testing.T, r *source, path string, marks map[string]uint64) {
-	t.Helper()
-	args := []string{path}
-	for _, below := range []uint64{1, 0} {
-		for _, scope := range slices.Sorted(maps.Keys(marks)) {
-			args = append(args, fmt.Sprintf("%s=%d", scope, marks[scope]-below))
-		}
+// pairsOf returns an argument SCOPE=FENCE for each mark plus offset.
+func pairsOf(marks map[string]uint64, offset int64) (pairs []string) {
+	for _, scope := range slices.Sorted(maps.Keys(marks)) {
+		pairs = append(pairs, fmt.Sprintf("%s=%d", scope, int64(marks[scope])+offset))
 	}
-	mustRun(t, r.out, r.program(t, "marks"), args...)
+	return pairs
 }
 
 func TestMarksFileOpensWhole(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *source) {
+	eachRelease(t, anyRelease, func(t *testing.T, r release) {
 		dir := t.TempDir()
-		unpackFixture(t, r, dir)
+		r.unpack(t, mainFixture, dir)
 		for name, stored := range marksFiles(r) {
 			wantMarks(t, filepath.Join(dir, name), stored)
 			// The last call raised one more mark, which must not have cost any other.
@@ -61,18 +53,40 @@ func wantMarks(t *testing.T, path string, stored map[string]uint64) {
 	file, err := fence.OpenFile(path)
 	must(t, err)
 	defer func() { must(t, file.Close()) }()
-	marks, err := file.Load(t.Context())
-	must(t, err)
-	if diff := cmp.Diff(stored, marks); diff != "" {
-		t.Fatalf("the marks in %s differ (-stored +opened):\n%s", filepath.Base(path), diff)
-	}
+	wantLoaded(t, stored, file)
 	guard, err := fence.New(t.Context(), fence.Options{Marks: file})
 	must(t, err)
-	for scope, mark := range stored {
-		if err := guard.Admit(t.Context(), scope, mark-1); !errors.As(err, new(*core.StaleError)) {
-			t.Errorf("a stale fencing token for %s got %v, want a StaleError", scope, err)
-		}
-		must(t, guard.Admit(t.Context(), scope, mark))
-	}
+	wantEnforced(t, stored, guard.Admit)
 	must(t, guard.Admit(t.Context(), "later", 2))
+}
+
+// packageMarks are the high-water marks that the guard of each package has stored in a fixture.
+var packageMarks = map[string]uint64{"billing/eu": 7, "Billing/EU": 12, "shard/work/0": 1<<53 - 2}
+
+// wantAdmission presents each of [packageMarks], plus offset, to a package's guard on its directory below dir.
+func (p caller) wantAdmission(t *testing.T, dir string, offset int64, want string) {
+	t.Helper()
+	line := map[language][]string{
+		pythonPackage: {interpreter(), "testdata/marks/marks.py"}, nodePackage: {"node", "testdata/marks/marks.mjs"},
+	}[p.language]
+	line = slices.Concat(line, []string{p.library(t), filepath.Join(dir, "marks-"+string(p.language))}, pairsOf(packageMarks, offset))
+	wantLines(t, contentLines(mustRun(t, ".", line[0], line[1:]...)), slices.Repeat([]string{want}, len(packageMarks))...)
+}
+
+// TestPackageMarksOpenWhole ends with the last release's guard, which shares the directory during a rolling deployment.
+func TestPackageMarksOpenWhole(t *testing.T) {
+	eachRelease(t, release.hasPlacement, func(t *testing.T, r release) {
+		dir := t.TempDir()
+		r.unpack(t, mainFixture, dir)
+		for _, current := range today.callers(pythonPackage, nodePackage) {
+			current.wantAdmission(t, dir, -1, "stale")
+			current.wantAdmission(t, dir, 0, "admitted")
+			if r == lastRelease() {
+				current.wantAdmission(t, dir, 1, "admitted")
+				old := caller{source: released, language: current.language}
+				old.wantAdmission(t, dir, 0, "stale")
+				old.wantAdmission(t, dir, 1, "admitted")
+			}
+		}
+	})
 }

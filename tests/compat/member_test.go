@@ -3,6 +3,7 @@
 package compat_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -103,8 +104,14 @@ func (m *member) awaitLeads(above uint64, scopes ...string) (fence uint64) {
 func (m *member) awaitCandidacy() {
 	m.c.t.Helper()
 	harness.Await(m.c.t, patience, m.id+" campaigns", func() error {
-		if m.c.candidateTTL(m.id) > 0 {
-			return nil
+		var answer struct {
+			Sessions []struct{ Stands []object }
+		}
+		must(m.c.t, json.Unmarshal(m.c.get("/control/sessions?memberId="+m.id), &answer))
+		for _, s := range answer.Sessions {
+			if len(s.Stands) > 0 {
+				return nil
+			}
 		}
 		return errors.New("it is not a candidate")
 	})

@@ -12,19 +12,21 @@ import (
 
 // TestOpenAPI compares the routes, parameters, JSON fields and enum values that docs/openapi.json describes.
 func TestOpenAPI(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *source) {
-		compare(t, r, checkHTTP, func(t *testing.T, s *source) []string { return openAPIOf(t, s).items() })
-	})
+	t.Parallel()
+	wantKept(t, "parts of the HTTP API", openAPIOf(t, released).items(false), openAPIOf(t, today).items(true))
 }
 
 type openAPI struct {
 	Paths      map[string]map[string]*apiNode
 	Components map[string]map[string]*apiNode
+
+	withDeprecated bool
 }
 
 // An apiNode is an operation, parameter, body or schema. It has the fields of all of them.
 type apiNode struct {
-	Ref string `json:"$ref"`
+	Ref        string `json:"$ref"`
+	Deprecated bool
 
 	Parameters  []*apiNode
 	RequestBody *apiNode
@@ -58,8 +60,9 @@ func (api openAPI) routes() map[string]*apiNode {
 	return all
 }
 
-// items returns one line for each thing that a client can depend on.
-func (api openAPI) items() (all []string) {
+// items returns one line for each thing that a client can depend on, with or without the deprecated ones.
+func (api openAPI) items(deprecated bool) (all []string) {
+	api.withDeprecated = deprecated
 	for route, operation := range api.routes() {
 		all = append(all, route)
 		for _, parameter := range operation.Parameters {
@@ -76,7 +79,7 @@ func (api openAPI) items() (all []string) {
 
 // describe returns the items of a node and of the nodes in it. References in followed are not followed again.
 func (api openAPI) describe(at string, n *apiNode, followed []string) (items []string) {
-	if n == nil || slices.Contains(followed, n.Ref) {
+	if n == nil || n.Deprecated && !api.withDeprecated || slices.Contains(followed, n.Ref) {
 		return nil
 	}
 	if n.Ref != "" {
@@ -110,9 +113,9 @@ func TestOpenAPICheckFindsBreaks(t *testing.T) {
 			"paths": {"/a": {"get": {
 				"parameters": [{"in": "query", "name": "` + parameter + `", "schema": {"type": "string"}}],
 				"responses": {"200": {"content": {"json": {"schema": {"items": {"$ref": "#/components/schemas/T"}}}}}}}}},
-			"components": {"schemas": {"T": {"properties": {"self": {"$ref": "#/components/schemas/T"}, ` + fields + `}}}}}`})).items()
+			"components": {"schemas": {"T": {"properties": {"self": {"$ref": "#/components/schemas/T"}, ` + fields + `}}}}}`})).items(false)
 	}
-	released := version("scope", `"fence": {"type": "integer"}, "kind": {"enum": ["A", "B"]}`)
-	current := version("name", `"fence": {"type": "string"}, "kind": {"enum": ["A", "C"]}`)
-	wantLines(t, missing(released, current), "GET /a 200 json $[].fence: integer", "GET /a 200 json $[].kind = B", "GET /a query scope: string")
+	before := version("scope", `"old": {"type": "string", "deprecated": true}, "fence": {"type": "integer"}, "kind": {"enum": ["A", "B"]}`)
+	now := version("name", `"fence": {"type": "string"}, "kind": {"enum": ["A", "C"]}`)
+	wantLines(t, missing(before, now), "GET /a 200 json $[].fence: integer", "GET /a 200 json $[].kind = B", "GET /a query scope: string")
 }

@@ -3,6 +3,7 @@
 package compat_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,12 +19,11 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// TestProtobufSchemas compares the schemas of the public API, of messages between nodes, and of stored data.
+// TestProtobufSchemas compares the schemas of the public API, of messages between nodes, and of stored data with the last
+// release. A field may go if its number is reserved.
 func TestProtobufSchemas(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *source) {
-		report(t, r, checkProto, schemaChanges(t, r, today))
-		report(t, r, checkFieldNumbers, reusedNumbers(t, r, today))
-	})
+	t.Parallel()
+	wantLines(t, schemaChanges(t, released, today))
 }
 
 // image returns a file with all schemas of a source. It is a FileDescriptorSet.
@@ -35,12 +35,12 @@ func image(t *testing.T, s *source) string {
 	})
 }
 
-// schemaChanges returns the breaking changes that buf finds. Unlike WIRE_JSON, the PACKAGE rules include deleted RPCs.
-func schemaChanges(t *testing.T, released, current *source) (changes []string) {
+// schemaChanges returns the breaking changes that buf finds. TestOpenAPI compares the names in JSON.
+func schemaChanges(t *testing.T, before, now *source) (changes []string) {
 	t.Helper()
 	const exitFoundChanges = 100
-	out, err := run(current.out, "buf", "breaking", image(t, current), "--against", image(t, released),
-		"--error-format", "json", "--config", `{"version":"v2","breaking":{"use":["WIRE_JSON","PACKAGE"]}}`)
+	out, err := run(now.out, "buf", "breaking", image(t, now), "--against", image(t, before),
+		"--error-format", "json", "--config", `{"version":"v2","breaking":{"use":["WIRE","FIELD_SAME_NAME","RPC_NO_DELETE","PACKAGE_SERVICE_NO_DELETE"]}}`)
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != exitFoundChanges {
 		must(t, err)
 	}
@@ -52,17 +52,14 @@ func schemaChanges(t *testing.T, released, current *source) (changes []string) {
 	return changes
 }
 
-// reusedNumbers returns the field and enum numbers that have one meaning in the release and another one now.
-// The findings name both meanings, so an exception for one reuse does not cover the next.
-func reusedNumbers(t *testing.T, released, current *source) (reused []string) {
-	t.Helper()
-	before, now := numbersOf(t, released), numbersOf(t, current)
-	for _, number := range slices.Sorted(maps.Keys(now)) {
-		if was, used := before[number]; used && was != now[number] && now[number] != reserved {
-			reused = append(reused, fmt.Sprintf("%s was %s, is %s", number, was, now[number]))
+// changedNumbers returns the field and enum numbers that neither have their former meaning nor are reserved.
+func changedNumbers(before, now map[string]string) (changed []string) {
+	for _, number := range slices.Sorted(maps.Keys(before)) {
+		if is := cmp.Or(now[number], "free"); is != before[number] && is != reserved {
+			changed = append(changed, fmt.Sprintf("%s was %s, is %s", number, before[number], is))
 		}
 	}
-	return reused
+	return changed
 }
 
 // reserved is the meaning of a field number in a reserved range.
@@ -124,11 +121,12 @@ func TestProtobufChecksFindBreaks(t *testing.T) {
 	version := func(schema string) *source {
 		return sourceOf(t, map[string]string{"p.proto": `syntax = "proto3"; package p; ` + schema})
 	}
-	released := version("message M { uint64 a = 1; string b = 2; reserved 9; } service S { rpc Call(M) returns (M); }")
-	current := version("message M { uint64 a = 1; string c = 2; bool d = 3; bool e = 9; } service S {}")
-	wantLines(t, reusedNumbers(t, released, current), "p.M 2 was string b, is string c", "p.M 9 was reserved, is bool e")
-	changes := strings.Join(schemaChanges(t, released, current), "\n")
-	for _, want := range []string{`RPC "Call"`, `changed name from "b" to "c"`, `reserved range "[9]"`} {
+	before := version("message M { uint64 a = 1; string b = 2; bool f = 4; bool g = 5; reserved 9; } service S { rpc Call(M) returns (M); }")
+	now := version("message M { uint64 a = 1; string c = 2; bool d = 3; reserved 4; bool e = 9; } service S {}")
+	wantLines(t, changedNumbers(numbersOf(t, before), numbersOf(t, now)),
+		"p.M 2 was string b, is string c", "p.M 5 was bool g, is free", "p.M 9 was reserved, is bool e")
+	changes := strings.Join(schemaChanges(t, before, now), "\n")
+	for _, want := range []string{`RPC "Call"`, `changed name from "b" to "c"`, `field "5"`, `reserved range "[9]"`} {
 		if !strings.Contains(changes, want) {
 			t.Errorf("buf did not report %s:\n%s", want, changes)
 		}

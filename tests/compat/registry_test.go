@@ -39,21 +39,19 @@ func (c *cluster) fillRegistry(s *source, ttl time.Duration) *member {
 	return leader
 }
 
-// fillWithWork is [cluster.fillRegistry] for nodes of release r. If r has jobs, it also stores jobs, idle scopes and
-// Leases, and its assignments, zones and drained shards if it has those, both before and after the entries that cause a snapshot.
-func (c *cluster) fillWithWork(r *source, ttl time.Duration) (leader *member, done work) {
+// fillWithWork is [cluster.fillRegistry] for nodes of the last release. It also stores jobs, idle scopes, Leases, assignments,
+// zones and drained shards, both before and after the entries that cause a snapshot.
+func (c *cluster) fillWithWork(ttl time.Duration) (leader *member, done work) {
 	c.t.Helper()
-	if !r.hasJobs() {
-		return c.fillRegistry(r, ttl), done
+	c.awaitProtocol(c.Nodes[0], lastRelease().protocol)
+	store := func(prefix string) {
+		c.storeWork(prefix, &done)
+		c.storePlacement(prefix)
+		c.storeDrainedShards(prefix)
 	}
-	c.awaitProtocol(c.Nodes[0], r.protocol)
-	c.storeWork(r, "early", &done)
-	c.storePlacement(r, "early")
-	c.storeDrainedShards(r, "early")
-	leader = c.fillRegistry(r, ttl)
-	c.storeWork(r, "late", &done)
-	c.storePlacement(r, "late")
-	c.storeDrainedShards(r, "late")
+	store("early")
+	leader = c.fillRegistry(released, ttl)
+	store("late")
 	return leader, done
 }
 
@@ -99,8 +97,8 @@ type scope struct {
 	Zones, Cordon                       object `json:",omitempty"`
 }
 
-// contents reads the registry from the first node, as far as release r could have written it.
-func (c *cluster) contents(r *source) (all contents) {
+// contents reads the registry from the first node and with the CLI of s, as far as release r could have written it.
+func (c *cluster) contents(r release, s *source) (all contents) {
 	c.t.Helper()
 	c.AwaitTrail(patience)
 	var members struct {
@@ -129,16 +127,19 @@ func (c *cluster) contents(r *source) (all contents) {
 		}
 	}
 	if r.hasPlacement() {
-		all.placement = c.placement(today)
+		all.placement = c.placement(s)
 	}
 	return all
 }
 
-// wantWhole checks that the cluster holds everything that a release stored, and that its next election continues the
-// terms, the fencing tokens and the audit trail.
-func (c *cluster) wantWhole(r *source, stored contents) {
+// wantWhole checks that the cluster holds everything that a release stored, that it has raised the protocol, and that its next
+// election continues the terms, the fencing tokens and the audit trail.
+func (c *cluster) wantWhole(r release, stored contents) {
 	c.t.Helper()
-	if lost := lostContents(stored, c.contents(r)); lost != "" {
+	for _, n := range c.Nodes {
+		c.awaitProtocol(n, protocolOf(c.t, today))
+	}
+	if lost := lostContents(stored, c.contents(r, today)); lost != "" {
 		c.t.Fatalf("the registry differs from what the release stored (-stored +opened):\n%s", lost)
 	}
 	c.startMember(today, "successor", "work", longTTL).awaitLeads(stored.LastFence, "shard/work/0")

@@ -5,7 +5,6 @@ package compat_test
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -21,36 +20,30 @@ import (
 func TestWhatNodesServe(t *testing.T) {
 	t.Parallel()
 	nodes := map[*source][]*cluster{}
-	for _, s := range append([]*source{today}, releases...) {
+	for _, s := range []*source{today, released} {
 		for _, store := range []string{"", startStore(t, storeserver.Redis)} {
 			c := newCluster(t, 1, localcluster.Settings{Gossip: true, Leadership: longLeases + store})
 			c.start(s)
 			nodes[s] = append(nodes[s], c)
 		}
 	}
-	for _, r := range releases {
-		compare(t, r, checkMetrics, func(_ *testing.T, s *source) (all []string) {
-			for _, c := range nodes[s] {
-				all = append(all, metricsOf(string(c.get("/metrics")))...)
-			}
-			return all
-		})
-		compare(t, r, checkAnswers, func(t *testing.T, s *source) (all []string) {
-			for _, path := range jsonPaths(openAPIOf(t, r)) {
-				var answer any
-				must(t, json.Unmarshal(nodes[s][0].get(path), &answer))
-				all = append(all, fieldsOf("GET "+path+" $", answer)...)
-			}
-			return all
-		})
-		routes := slices.Collect(maps.Keys(openAPIOf(t, r).routes()))
-		if r.has("adapters/kubernetes") {
-			routes = append(routes, r.probe(t, "leaderd", "routes")...)
+	api, deprecated := openAPIOf(t, released), deprecatedIn(t, "docs/reference/metrics.md")
+	metrics, fields := map[*source][]string{}, map[*source][]string{}
+	for s, clusters := range nodes {
+		for _, c := range clusters {
+			metrics[s] = append(metrics[s], metricsOf(string(c.get("/metrics")), deprecated...)...)
 		}
-		for _, route := range routes {
-			if !nodes[today][0].serves(route) {
-				t.Errorf("%s of release %s is not served", route, r.name)
-			}
+		for _, path := range jsonPaths(api) {
+			var answer any
+			must(t, json.Unmarshal(clusters[0].get(path), &answer))
+			fields[s] = append(fields[s], fieldsOf("GET "+path+" $", answer)...)
+		}
+	}
+	wantKept(t, "metrics", metrics[released], metrics[today])
+	wantKept(t, "JSON fields", fields[released], fields[today])
+	for route := range api.routes() {
+		if !nodes[today][0].serves(route) {
+			t.Errorf("%s of release %s is not served", route, released.name)
 		}
 	}
 	if nodes[today][0].serves("GET /control/nothing") || nodes[today][0].serves("DELETE /control/leaders") {
@@ -109,8 +102,8 @@ var (
 	metricLabel  = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
 )
 
-// metricsOf returns the names, types and label names in a scrape, without the metrics of the Prometheus library.
-func metricsOf(scrape string) (all []string) {
+// metricsOf returns the names, types and label names in a scrape, without the given metrics and those of the Prometheus library.
+func metricsOf(scrape string, without ...string) (all []string) {
 	for _, family := range metricType.FindAllStringSubmatch(scrape, -1) {
 		all = append(all, family[1])
 	}
@@ -119,12 +112,14 @@ func metricsOf(scrape string) (all []string) {
 			all = append(all, series[1]+"{"+label[1]+"}")
 		}
 	}
+	all = slices.DeleteFunc(all, func(item string) bool { return slices.Contains(without, item[:strings.IndexAny(item, " {")]) })
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
 func TestMetricCheckFindsBreaks(t *testing.T) {
-	released := "# TYPE mesh_a counter\nmesh_a{api=\"x\",code=\"y\"} 1\n# TYPE mesh_b gauge\nmesh_b 1\n# TYPE mesh_c gauge\nmesh_c 1\n"
-	current := "# TYPE mesh_a counter\nmesh_a{api=\"x\",status=\"y\"} 1\n# TYPE mesh_b counter\nmesh_b 1\n"
-	wantLines(t, missing(metricsOf(released), metricsOf(current)), "mesh_a{code}", "mesh_b gauge", "mesh_c gauge")
+	before := "# TYPE mesh_a counter\nmesh_a{api=\"x\",code=\"y\"} 1\n# TYPE mesh_b gauge\nmesh_b 1\n# TYPE mesh_c gauge\nmesh_c 1\n"
+	now := "# TYPE mesh_a counter\nmesh_a{api=\"x\",status=\"y\"} 1\n# TYPE mesh_b counter\nmesh_b 1\n"
+	wantLines(t, missing(metricsOf(before), metricsOf(now)), "mesh_a{code}", "mesh_b gauge", "mesh_c gauge")
+	wantLines(t, missing(metricsOf(before, "mesh_a", "mesh_c"), metricsOf(now)), "mesh_b gauge")
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// guardedDump is the file of a fixture that holds a database with the release's SQL guard and [guardedTables].
+// guardedDump is the file of [mainFixture] that holds a database with the release's SQL guard and [guardedTables].
 const (
 	guardedDump   = "guarded.sql"
-	guardedTables = "testdata/programs/0.4/guard.sql"
+	guardedTables = "testdata/guards/tables.sql"
 )
 
 // asLeader returns a transaction that names its scope and fence in settings.
@@ -74,35 +74,27 @@ func installGuard(t *testing.T, s *source, db *sql.DB) {
 	mustExec(t, db, string(readFile(t, guardedTables)))
 }
 
-// writeGuardedDatabase writes [guardedDump] to dir, and returns its name.
-func writeGuardedDatabase(t *testing.T, r *source, dir string) []string {
+// loadGuardedTables returns a database with the guard and the tables of a release. The first releases have them in [guardsFixture].
+func loadGuardedTables(t *testing.T, r release) *sql.DB {
 	t.Helper()
-	server := startServer(t, storeserver.Postgres)
-	db := openDatabase(t, server)
-	installGuard(t, r, db)
-	mustExec(t, db, asLeader("billing/eu", 7, "INSERT INTO one_scope VALUES (1, 0); INSERT INTO any_scope VALUES (1, 0)"))
-	mustExec(t, db, "INSERT INTO by_columns VALUES (1, 'billing/eu', 8, 0); INSERT INTO by_position VALUES (1, 'billing/eu', 8, 0)")
-	if r.hasProtocol(scopeCordonProtocol) {
-		mustExec(t, db, string(readFile(t, "testdata/programs/0.5/guard.sql")))
+	if !r.hasPlacement() {
+		return openDatabase(t, loadGuards(t, r, storeserver.Postgres))
 	}
-	wantGuarded(t, r, db, "in the release")
-	dumpStore(t, server, filepath.Join(dir, guardedDump))
-	return []string{guardedDump}
+	dir, server := t.TempDir(), startServer(t, storeserver.Postgres)
+	r.unpack(t, mainFixture, dir)
+	restoreStore(t, server, filepath.Join(dir, guardedDump))
+	return openDatabase(t, server)
 }
 
-// TestSQLGuardOpensWhole upgrades a database with the release's guard. It then runs the release's migration again, as a
+// TestSQLGuardOpensWhole upgrades a database with the release's guard. It then runs the last release's migration, as a
 // process of that release does when it restarts during a rolling deployment.
 func TestSQLGuardOpensWhole(t *testing.T) {
-	eachReleaseWithPlacement(t, func(t *testing.T, r *source) {
-		dir := t.TempDir()
-		unpackFixture(t, r, dir)
-		server := startServer(t, storeserver.Postgres)
-		restoreStore(t, server, filepath.Join(dir, guardedDump))
-		db := openDatabase(t, server)
+	eachRelease(t, anyRelease, func(t *testing.T, r release) {
+		db := loadGuardedTables(t, r)
 		wantGuarded(t, r, db, "before the upgrade")
 		mustExec(t, db, sqlfence.Migration)
 		wantGuarded(t, r, db, "after the upgrade")
-		for _, s := range []*source{today, r, today} {
+		for _, s := range []*source{today, released, today} {
 			installGuard(t, s, db)
 			wantGuarded(t, r, db, "after a start of "+s.name)
 		}
@@ -110,10 +102,10 @@ func TestSQLGuardOpensWhole(t *testing.T) {
 }
 
 // wantGuarded checks [guardedWrites] on the database of release r, and today's sqlfence.Run.
-func wantGuarded(t *testing.T, r *source, db *sql.DB, when string) {
+func wantGuarded(t *testing.T, r release, db *sql.DB, when string) {
 	t.Helper()
 	writes := maps.Clone(guardedWrites)
-	if r.hasProtocol(scopeCordonProtocol) {
+	if r.hasRequireFence() {
 		writes["UPDATE required SET balance = 1"] = "LD004"
 		writes["UPDATE required SET balance = 1, fence = 7"] = "LD003"
 		writes[asLeader("billing/eu", 8, "UPDATE required SET balance = 1")] = ""

@@ -21,53 +21,47 @@ import (
 // TestWitnessProtocol kills a leader of each language. Its TTL is longer than the test may take, so only a witness can
 // end its leadership. mesh run brings a witness of its own release.
 func TestWitnessProtocol(t *testing.T) {
-	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
-		skipUnlessLive(t, r)
-		for name, s := range map[string]struct{ node, witness, member *source }{
-			"old member":          {today, today, r},
-			"old witness":         {today, r, today},
-			"old node and member": {r, today, r},
-			"old node":            {r, today, today},
-		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
-				c.start(s.node)
-				c.awaitProtocol(c.Nodes[0], protocolOf(t, s.node))
-				socket, witness := c.startWitness(s.witness)
-				for _, p := range s.member.callers(languages...) {
-					p.env = []string{"OMNIRELAY_WITNESS=" + socket}
-					leader := c.startLeader(p, p.String())
-					if p.language != meshRun {
-						awaitWatched(witness, leader)
-					}
-					leader.Signal(syscall.SIGKILL)
-					if reason := c.awaitEnd(p.String()); reason != "process-exited" {
-						t.Errorf("the leadership of %s ended with the reason %q", p, reason)
-					}
+	t.Parallel()
+	for name, s := range map[string]struct{ witness, member *source }{
+		"old member":  {today, released},
+		"old witness": {released, today},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
+			c.start(today)
+			c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+			socket, witness := c.startWitness(s.witness)
+			for _, p := range s.member.callers(languages...) {
+				p.env = []string{"OMNIRELAY_WITNESS=" + socket}
+				leader := c.startLeader(p, p.String())
+				if p.language != meshRun {
+					awaitWatched(witness, leader)
 				}
-			})
-		}
-	})
+				leader.Signal(syscall.SIGKILL)
+				if reason := c.awaitEnd(p.String()); reason != "process-exited" {
+					t.Errorf("the leadership of %s ended with the reason %q", p, reason)
+				}
+			}
+		})
+	}
 }
 
 // TestReleasedMembersHandOver stops a released leader of each language with SIGTERM. It must release its scope, which
 // also shows that [cluster.awaitEnd] tells a release from a witnessed exit.
 func TestReleasedMembersHandOver(t *testing.T) {
-	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
-		skipUnlessLive(t, r)
-		c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
-		c.start(today)
-		for _, p := range r.callers(languages...) {
-			leader := c.startLeader(p, p.String())
-			leader.Signal(syscall.SIGTERM)
-			if reason := c.awaitEnd(p.String()); reason == "process-exited" {
-				t.Errorf("%s exited without releasing its scope:\n%s", p, leader.said())
-			}
-			c.startLeader(caller{source: today, language: goSDK}, p.String())
+	t.Parallel()
+	c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
+	c.start(today)
+	for _, p := range released.callers(languages...) {
+		leader := c.startLeader(p, p.String())
+		leader.Signal(syscall.SIGTERM)
+		if reason := c.awaitEnd(p.String()); reason == "process-exited" {
+			t.Errorf("%s exited without releasing its scope:\n%s", p, leader.said())
 		}
-		wantValidTrail(t, c.AwaitTrail(patience))
-	})
+		c.startLeader(caller{source: today, language: goSDK}, p.String())
+	}
+	wantValidTrail(t, c.AwaitTrail(patience))
 }
 
 // startWitness starts the witness of s, and waits until it listens.

@@ -20,11 +20,11 @@ type work struct {
 	Failed []job `json:",omitempty"`
 }
 
-// storeWork runs jobs with the SDK and the CLI of r, which leaves their scopes idle, and writes Leases. All names
+// storeWork runs jobs with the SDK and the CLI of the last release, which leaves their scopes idle, and writes Leases. All names
 // contain prefix.
-func (c *cluster) storeWork(r *source, prefix string, w *work) {
+func (c *cluster) storeWork(prefix string, w *work) {
 	c.t.Helper()
-	callers := r.callers(goSDK, meshRun)
+	callers := released.callers(goSDK, meshRun)
 	w.Done = append(w.Done, c.completeJobs(prefix, callers)...)
 	for _, p := range callers {
 		scope := fmt.Sprintf("%s/%s/", prefix, p)
@@ -33,12 +33,10 @@ func (c *cluster) storeWork(r *source, prefix string, w *work) {
 			c.wantRun(p, job{Scope: scope + "centennial", Period: century}, "succeed"))
 		w.Failed = append(w.Failed, c.wantRun(p, job{Scope: scope + "named", Key: "v44"}, "fail"))
 	}
-	c.storeSchedules(r, prefix)
-	if r.hasProtocol(scopeCordonProtocol) {
-		c.wantCode(0, c.meshRun(r, prefix+"/watched", []string{"--once-per", "24h", "--overdue-after", "80h"}, "true"))
-		c.omnirelay(r, "mesh", "scopes", "declare", prefix+"/parked")
-		c.omnirelay(r, "mesh", "scopes", "cordon", prefix+"/parked", "--why", "corrupt index")
-	}
+	c.storeSchedules(prefix)
+	c.wantCode(0, c.meshRun(released, prefix+"/watched", []string{"--once-per", "24h", "--overdue-after", "80h"}, "true"))
+	c.omnirelay(released, "mesh", "scopes", "declare", prefix+"/parked")
+	c.omnirelay(released, "mesh", "scopes", "cordon", prefix+"/parked", "--why", "corrupt index")
 	if c.store != "" {
 		return // Leases need nodes.
 	}
@@ -49,24 +47,10 @@ func (c *cluster) storeWork(r *source, prefix string, w *work) {
 
 // wantWorkContinues checks that today's clients skip the stored jobs that succeeded and run those that failed, and
 // that the stored Leases can be taken.
-func (c *cluster) wantWorkContinues(r *source, stored contents) {
+func (c *cluster) wantWorkContinues(r release, stored contents) {
 	c.t.Helper()
 	if !r.hasJobs() {
 		return
-	}
-	c.awaitProtocol(c.Nodes[0], protocolOf(c.t, today))
-	withMember := r
-	if !r.speaks(python) {
-		withMember = releases[slices.IndexFunc(releases, (*source).hasPlacement)]
-	}
-	for _, j := range stored.Done {
-		// Only the Python member's clock can be turned back to a period that has ended.
-		if j.Period > 0 && j.Period < century && strings.Contains(j.Scope, string(meshRun)) {
-			then := caller{source: withMember, language: python, env: []string{fmt.Sprint("COMPAT_NOW=", j.Asked.Unix())}}
-			if c.runJob(then, j, "succeed") {
-				c.t.Errorf("the period of %+v ran again", j)
-			}
-		}
 	}
 	c.wantJobsContinue(r, stored.work)
 	for _, lease := range stored.Leases {
@@ -77,7 +61,7 @@ func (c *cluster) wantWorkContinues(r *source, stored contents) {
 }
 
 // wantJobsContinue is the part of [cluster.wantWorkContinues] that also applies to direct mode.
-func (c *cluster) wantJobsContinue(r *source, stored work) {
+func (c *cluster) wantJobsContinue(r release, stored work) {
 	c.t.Helper()
 	callers := today.callers(goSDK, meshRun)
 	c.wantDone(slices.DeleteFunc(slices.Clone(stored.Done), func(j job) bool { return j.ended(time.Now()) }), callers)
@@ -86,34 +70,32 @@ func (c *cluster) wantJobsContinue(r *source, stored work) {
 	}
 	if r.hasPlacement() {
 		for _, prefix := range []string{"early", "late"} {
-			c.wantSchedulesContinue(prefix)
-			c.wantPlacementContinues(prefix)
+			c.wantSchedulesContinue(today, prefix)
+			c.wantPlacementContinues(today, prefix)
 		}
 	}
 }
 
-// The flags of jobs that need [placementProtocol].
+// The flags of jobs with a time zone, and with a limit of attempts.
 var (
 	zonedJob   = []string{"--once-per", "1200mo", "--time-zone", "Asia/Tokyo"}
 	limitedJob = []string{"--once", "v1", "--attempts", "1"}
 )
 
 // storeSchedules stores a period of a time zone, a key without attempts left, and a key that an operator completed.
-func (c *cluster) storeSchedules(r *source, prefix string) {
+func (c *cluster) storeSchedules(prefix string) {
 	c.t.Helper()
-	if r.hasPlacement() {
-		c.wantCode(0, c.meshRun(r, prefix+"/zoned", zonedJob, "true"))
-		c.wantCode(7, c.meshRun(r, prefix+"/limited", limitedJob, "sh", "-c", "exit 7"))
-		c.omnirelay(r, "mesh", "jobs", "done", "--scope", prefix+"/limited", "by-hand")
-	}
+	c.wantCode(0, c.meshRun(released, prefix+"/zoned", zonedJob, "true"))
+	c.wantCode(7, c.meshRun(released, prefix+"/limited", limitedJob, "sh", "-c", "exit 7"))
+	c.omnirelay(released, "mesh", "jobs", "done", "--scope", prefix+"/limited", "by-hand")
 }
 
-func (c *cluster) wantSchedulesContinue(prefix string) {
+func (c *cluster) wantSchedulesContinue(s *source, prefix string) {
 	c.t.Helper()
 	const noAttemptsLeft = 80
-	c.wantCode(0, c.meshRun(today, prefix+"/zoned", zonedJob, "false"))
-	c.wantCode(noAttemptsLeft, c.meshRun(today, prefix+"/limited", limitedJob, "true"))
-	c.wantCode(0, c.meshRun(today, prefix+"/limited", []string{"--once", "by-hand"}, "false"))
+	c.wantCode(0, c.meshRun(s, prefix+"/zoned", zonedJob, "false"))
+	c.wantCode(noAttemptsLeft, c.meshRun(s, prefix+"/limited", limitedJob, "true"))
+	c.wantCode(0, c.meshRun(s, prefix+"/limited", []string{"--once", "by-hand"}, "false"))
 }
 
 // meshRun starts mesh run of s with further flags.

@@ -1,4 +1,4 @@
-// Command release is the part of ci/protocols that is compiled in the source of a release, from 0.2 on.
+// Command release is the part of ci/protocols that is compiled in the source of the last release.
 //
 //	release simulate LOG SCENARIO SEED   runs the release's simulator, if it has that log and scenario
 //	release record FILE                  gives the logs in FILE the digests of the release's registry
@@ -12,7 +12,6 @@ import (
 	"strconv"
 
 	"github.com/omnirelay/leadership/ci/protocols/recorded"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim"
 )
 
@@ -31,14 +30,13 @@ func main() {
 }
 
 func simulate(log sim.Log, scenario, seed string) error {
-	const directSince = 5
 	n, err := strconv.ParseUint(seed, 10, 64)
 	if err != nil {
 		return err
 	}
 	all := sim.Scenarios()
 	i := slices.IndexFunc(all, func(s sim.Scenario) bool { return s.Name == scenario })
-	if i >= 0 && (log != "direct" || registry.ProtocolVersion >= directSince) && all[i].On(log) == nil {
+	if i >= 0 && all[i].On(log) == nil {
 		sim.Run(sim.Options{Seed: n, Scenario: all[i], Log: log})
 	}
 	return nil

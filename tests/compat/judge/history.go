@@ -19,8 +19,6 @@ type History struct {
 	Faults []Fault
 	Keys   []Key // as the registry lists them afterwards
 	End    Time
-	// KeepsAttempts means that the protocol is too old to return the attempt of a cancelled call.
-	KeepsAttempts bool
 }
 
 // A Call is one call of a lock or a job.

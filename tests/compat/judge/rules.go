@@ -183,7 +183,7 @@ func (h History) doubtfulAttempts(c Call) (n int) {
 		wait.to += 2 * c.RoundTrip
 	}
 	unanswered := c.stalledAtEnd() || touches(wait, h.faults(c, Down, Silent))
-	if c.Began == Never && (c.Returned == Never || c.Due <= c.Returned && (c.Signalled || unanswered || h.KeepsAttempts && !c.TimedOut)) {
+	if c.Began == Never && (c.Returned == Never || c.Due <= c.Returned && (c.Signalled || unanswered)) {
 		n++
 	}
 	return n

@@ -155,8 +155,8 @@ var cases = []struct {
 		c.givesUp(21*s, 21*s)
 		c.RoundTrip = s / 4
 	},
-	excuses:  []edit{fault(Silent, 21*s+4*s/10, 30*s), func(h *History, _, _ *Call) { h.KeepsAttempts = true }},
-	pretexts: []edit{fault(Silent, 22*s, 30*s), func(h *History, _, c *Call) { h.KeepsAttempts, c.TimedOut = true, true }},
+	excuses:  []edit{fault(Silent, 21*s+4*s/10, 30*s)},
+	pretexts: []edit{fault(Silent, 22*s, 30*s)},
 }, {
 	want:    "[counted] 0 attempts for 1 calls",
 	breach:  func(h *History, _, c *Call) { h.isJob(c, "", 0); c.runs(20*s, 21*s, "failed") },

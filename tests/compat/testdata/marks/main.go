@@ -1,5 +1,5 @@
 // Command marks admits fencing tokens at a guard that keeps its high-water marks in a file.
-// It is built against each release.
+// It is built against the release whose fixtures are written.
 //
 // usage: marks FILE SCOPE=FENCE...
 package main

@@ -1,4 +1,4 @@
-// Command member campaigns for all shards of one namespace. It is built against the SDK of each release.
+// Command member campaigns for all shards of one namespace. It is built against the last release and the working tree.
 //
 // It prints "gained SCOPE FENCE" and "lost SCOPE FENCE CAUSE". A line with a scope on its standard input makes it resign
 // that scope. It closes its session when the input ends.

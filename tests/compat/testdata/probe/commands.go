@@ -1,7 +1,8 @@
 package main
 
-// This file is added to each program of each release, and of the working tree, with go build -overlay.
+// This file is added to each program of the last release, and of the working tree, with go build -overlay.
 // With LEADERSHIP_COMPAT_PROBE=commands the program prints its commands and flags, hidden ones included, and exits.
+// With shown-commands it prints only those that its help texts show.
 
 import (
 	"fmt"
@@ -11,8 +12,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
+var probeShown = os.Getenv("LEADERSHIP_COMPAT_PROBE") == "shown-commands"
+
 func init() {
-	if os.Getenv("LEADERSHIP_COMPAT_PROBE") == "commands" {
+	if probeShown || os.Getenv("LEADERSHIP_COMPAT_PROBE") == "commands" {
 		root := newCommand()
 		probeCommand(root.Name(), root)
 		os.Exit(0)
@@ -20,9 +23,15 @@ func init() {
 }
 
 func probeCommand(path string, cmd *cobra.Command) {
+	if probeShown && (cmd.Hidden || cmd.Deprecated != "") {
+		return
+	}
 	fmt.Println(path)
 	cmd.InitDefaultVersionFlag()
 	flag := func(f *pflag.Flag) {
+		if probeShown && f.Hidden {
+			return
+		}
 		value := " VALUE"
 		if f.NoOptDefVal != "" {
 			value = ""

@@ -1,10 +1,9 @@
 package main
 
-// This file is added to leaderd of each release, and of the working tree, with go build -overlay.
+// This file is added to leaderd of the last release, and of the working tree, with go build -overlay.
 // With LEADERSHIP_COMPAT_PROBE=settings leaderd prints its configuration keys and exits.
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"reflect"
@@ -25,8 +24,7 @@ func probeSetting(key string, t reflect.Type) {
 	switch kind := t.Kind(); {
 	case kind == reflect.Struct:
 		for field := range t.Fields() {
-			// Release 0.1 names its keys in koanf tags.
-			if name := cmp.Or(field.Tag.Get("yaml"), field.Tag.Get("koanf")); name != "" && name != "-" {
+			if name := field.Tag.Get("yaml"); name != "" && name != "-" {
 				probeSetting(key+"."+name, field.Type)
 			}
 		}
