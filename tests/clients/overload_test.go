@@ -41,6 +41,11 @@ if env["DO"] == "run":
 if env["DO"] == "watch":
     for event in leadership.watch(**options):
         dot()
+if env["DO"] == "old":
+    try:
+        leadership.once(env["SCOPE"], "key", print, **options)
+    except leadership.Refused as refusal:
+        raise SystemExit(dot() if refusal.code == "unsupported" and "upgrade the nodes" in str(refusal) else refusal)
 with leadership.lead(env["SCOPE"], **options):
     if env["DO"] == "try":
         try:
@@ -57,7 +62,11 @@ const { NODES, DIR, TTL, DO, SCOPE } = process.env, dot = () => process.stdout.w
 const options = { endpoints: NODES.split(' '), ca: DIR + '/ca.pem', bearer: 'b', member: 'billing', ttl: 1000 * TTL }, client = new Client(options)
 if (DO === 'run') await client.run(SCOPE, async lease => { dot(); await once(lease.signal, 'abort') })
 if (DO === 'watch') for await (const event of client.watch()) dot()
-await client.lead(SCOPE, async () => {
+if (DO === 'old') {
+  const error = await client.once(SCOPE, 'key', () => {}).catch(error => error)
+  if (error.code !== 'unsupported' || !error.message.includes('upgrade the nodes')) throw error
+  dot()
+} else await client.lead(SCOPE, async () => {
   const attempt = () => new Client({ ...options, process: 'other' }).lead(SCOPE, () => {}, { wait: false })
   if (DO !== 'try' || await attempt().catch(error => error.name) === 'Busy') dot()
 })
@@ -210,19 +219,33 @@ func TestPackagesDoNotFeedAnOverload(t *testing.T) {
 
 func TestPackagesAskWhyTheyWait(t *testing.T) {
 	t.Parallel()
-	for name, old := range map[string]bool{"a current node": false, "an old node": true} {
-		forBothPackages(t, name, func(t *testing.T, cmd *exec.Cmd) {
-			var lists atomic.Int64
-			o := observe(t, cmd, "try", time.Minute, func(w http.ResponseWriter, r *http.Request) bool {
-				asks := r.URL.Path == "/control/waiting" || r.URL.Path == "/control/jobs/take"
-				if r.Method == http.MethodGet && !asks {
-					lists.Add(1)
-				}
-				return old && asks && refusing(http.StatusNotFound, "not-found", "path")(w, r)
-			})
-			if o.await("a busy scope", &o.successes, 1); (lists.Load() > 0) != old {
-				t.Errorf("it read %d lists", lists.Load())
+	forBothPackages(t, "a busy scope", func(t *testing.T, cmd *exec.Cmd) {
+		var lists atomic.Int64
+		o := observe(t, cmd, "try", time.Minute, func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.Method == http.MethodGet && r.URL.Path != "/control/waiting" {
+				lists.Add(1)
 			}
+			return false
+		})
+		if o.await("a busy scope", &o.successes, 1); lists.Load() > 0 {
+			t.Errorf("it read %d lists", lists.Load())
+		}
+	})
+}
+
+func TestPackagesAskForAnUpgradeOfOldNodes(t *testing.T) {
+	t.Parallel()
+	for name, hinder := range map[string]hindrance{
+		"an unknown path": refusing(http.StatusNotFound, "not-found", "path"),
+		"an unknown field": func(w http.ResponseWriter, _ *http.Request) bool {
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = fmt.Fprint(w, `{"code": "invalid", "field": "lock", "detail": "unknown field \"lock\""}`)
+			return true
+		},
+	} {
+		forBothPackages(t, name, func(t *testing.T, cmd *exec.Cmd) {
+			o := observe(t, cmd, "old", time.Minute, hinder)
+			o.await("the advice to upgrade", &o.successes, 1)
 		})
 	}
 }

@@ -37,7 +37,7 @@ export interface Opened {
   revision: number
   ttl: string
   keepaliveInterval: string
-  /** The node's estimate of the shortest safe TTL, such as `0.200s`. Nodes before 0.4 give none. */
+  /** The node's estimate of the shortest safe TTL, such as `0.200s`. */
   safeTtl?: string | null
 }
 
@@ -65,22 +65,24 @@ export interface Obstacle {
   detail: string
 }
 
+export interface WaitAnswer {
+  reason?: Obstacle
+  stop?: boolean
+}
+
 export interface Permission {
   attempts?: number
-  traced?: boolean
 }
 
 export interface KeyAnswer {
   verdict: string
   revision?: number
-  crowded?: boolean
   forgottenKeys?: number
 }
 
 export interface TakeRequest {
   lock?: boolean
-  noWait: boolean
-  open: object | undefined
+  open: object
   [field: string]: unknown
 }
 

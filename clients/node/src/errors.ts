@@ -77,11 +77,6 @@ export function isRefused(error: unknown, ...codes: string[]): error is Refused 
   return error instanceof Refused && codes.includes(error.code)
 }
 
-/** Reports whether a node, or the protocol that the cluster runs, is too old for a call. */
-export function isUnsupported(error: unknown): error is Refused {
-  return isRefused(error, 'unsupported') || isRefused(error, 'not-found') && error.field === 'path'
-}
-
 export function messageOf(error: unknown): string {
   if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join('; ')
   return error instanceof Error ? error.message : String(error)

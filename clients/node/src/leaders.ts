@@ -8,7 +8,7 @@ export interface Leader {
   scope: string
   kind: string
   member: string
-  /** The name of the leader's process. It is empty if the node is older than 0.4. */
+  /** The name of the leader's process. */
   process: string
   fence: number
   term: number

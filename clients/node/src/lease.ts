@@ -25,7 +25,7 @@ export interface JobLease extends Lease {
   readonly key: string
   /** When the period began, or undefined for a named key. Use it instead of the current time, because a run may begin late. */
   readonly periodStart: Date | undefined
-  /** 1 for the first run of the key, then 2, and so on. It is 0 until all nodes run 0.4. */
+  /** 1 for the first run of the key, then 2, and so on. */
   readonly attempt: number
 }
 

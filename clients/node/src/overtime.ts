@@ -53,7 +53,7 @@ export class Contact {
   async #refresh(ask: () => Promise<number>): Promise<void> {
     const asked = now()
     this.#askAt = Infinity
-    this.heard(await ask().catch(() => 0)) // a program before 0.8 cannot say
+    this.heard(await ask().catch(() => 0))
     this.#staleAt = asked + askWithin
     this.#askAt = now() + askEvery / 2
   }

@@ -27,7 +27,7 @@ export class StuckWork {
   async #drain(session: Session, stand: Stand, id: string): Promise<void> {
     const nodes = new Nodes(this.settings, { quiet: true }), { path, grants, ended } = session
     const send = async (verb: string, body: object): Promise<boolean> => session.valid() &&
-      nodes.command(`${path}/${verb}`, { ...body, base: grants.cursor }, ended, ['drain']).then(() => true, () => false)
+      nodes.command(`${path}/${verb}`, { ...body, base: grants.cursor }, ended).then(() => true, () => false)
     const selector = { ...stand.selector, id }, isOwn = stand.selector.id === id
     if (!isOwn) await send('stand', { ...stand, selector })
     await send('withdraw', { selector, drain: true })

@@ -10,7 +10,7 @@ import { TimedOut } from './silence.js'
 import { after, jitter, now, onAbort, sleep } from './time.js'
 
 const connectWithin = 5000
-const oldHeartbeat = 10_000 // of nodes that do not announce theirs
+const defaultHeartbeat = 10_000 // in case a proxy drops the header that announces it
 const maxLine = 1 << 20
 const maxSnapshot = 100_000 // events; the most scopes that a cluster holds
 const firstPause = 50, longestPause = 5000 // after a snapshot that was cut short
@@ -104,7 +104,7 @@ async function* messages(
   try {
     const answer = await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, latch)
     const response = await accepted(answer, connection.settings)
-    const silence = 3 * (Number(response.headers['leadership-heartbeat-ms']) || oldHeartbeat)
+    const silence = 3 * (Number(response.headers['leadership-heartbeat-ms']) || defaultHeartbeat)
     let rest = ''
     opened()
     cancel()

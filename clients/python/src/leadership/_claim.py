@@ -108,7 +108,7 @@ class Claim:
         if slot.stands:
             request = {"selector": self._call.stand["selector"], "drain": True, "base": slot.shared.state.session.cursor}
             with contextlib.suppress(Unavailable, Refused):  # the release then withdraws
-                await slot.shared.command(self.link, "withdraw", request, give_up, ("drain",))
+                await slot.shared.command(self.link, "withdraw", request, give_up)
                 slot.stands = False
 
     async def release(self) -> None:

@@ -7,7 +7,7 @@ _warned = _native.new_lock()  # the first warning takes it for good
 
 
 def warn_of_short_ttl(ttl: float, safe_ttl: str | None) -> None:
-    """Log, once per process, that a TTL is below what a node calls safe. Nodes before 0.4 give no estimate."""
+    """Log, once per process, that a TTL is below what a node calls safe."""
     if safe_ttl and ttl < (safe := float(safe_ttl.removesuffix("s"))) and _warned.acquire(blocking=False):
         _native.deliver(
             log.warning,

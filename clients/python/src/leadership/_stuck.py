@@ -51,7 +51,7 @@ class StuckWork:
         def send(verb: str, body: Json) -> bool:
             path, request = f"/control/sessions/{session.id}/{verb}", {**body, "base": session.cursor}
             with contextlib.suppress(Unavailable, Refused):
-                return bool(nodes.command(path, request, lambda: session.ended or bool(nodes.limit), ("drain",)))
+                return bool(nodes.command(path, request, lambda: session.ended or bool(nodes.limit)))
             return False
 
         selector = {**stand["selector"], "id": scope}

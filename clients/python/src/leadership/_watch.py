@@ -17,7 +17,7 @@ from ._options import ClusterOptions, Json, Options, check_names, seconds
 from ._store import route
 
 _TIMEOUT = 2  # seconds for which one node may be silent before it has answered
-_DEFAULT_HEARTBEAT = 10_000  # milliseconds; nodes before 0.4 do not announce theirs
+_DEFAULT_HEARTBEAT = 10_000  # milliseconds; in case a proxy drops the header that announces it
 _MAX_LINE = 1 << 20  # bytes
 _MAX_QUEUED = 1024  # events
 _MAX_SNAPSHOT = 100_000  # events; the most scopes that a cluster holds
