@@ -1,7 +1,8 @@
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { messageOf } from './errors.js'
+import { readText, visible } from './input-files.js'
 import { masked } from './secrets.js'
 
 /** The content of a cluster file, with absolute paths. */
@@ -26,7 +27,7 @@ interface ClusterFile {
 
 const maxBytes = 1 << 20
 
-let latest: { file: string, content: Buffer, cluster: Readonly<Cluster> } | undefined // every call reads the file, but few must parse it
+let latest: { file: string, text: string, cluster: Readonly<Cluster> } | undefined // every call reads the file, but few must parse it
 
 /** Returns the path, or else the first cluster file in the places in which the Go SDK looks. */
 export function findCluster(path = process.env.OMNIRELAY_CLUSTER): string | undefined {
@@ -46,13 +47,12 @@ export function readCluster(path?: string): Readonly<Cluster> {
     file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
     const status = statSync(file)
     if (!status.isFile() || status.size > maxBytes) throw new Error('it is not a regular file of at most 1 MiB')
-    const content = readFileSync(file)
-    if (latest?.file !== file || !latest.content.equals(content)) {
-      latest = { file, content, cluster: parse(new TextDecoder().decode(content), file) } // the decoder drops a byte order mark
-    }
+    const text = readText(file)
+    if (latest?.file !== file || latest.text !== text) latest = { file, text, cluster: parse(text, file) }
     return latest.cluster
   } catch (cause) {
-    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${messageOf(cause)}`, { cause })
+    const problem = cause instanceof SyntaxError ? visible(cause.message) : messageOf(cause)
+    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${problem}`, { cause })
   }
 }
 

@@ -1,9 +1,9 @@
 import { randomUUID, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { readCluster, type Cluster } from './cluster.js'
 import { messageOf } from './errors.js'
+import { checkPem, readText } from './input-files.js'
 import { safeLog, type Log } from './log.js'
 import { prefetch } from './lookup.js'
 import type { ClientOptions } from './options.js'
@@ -106,21 +106,26 @@ export class Settings {
   }
 
   #readCredentials(): Credentials {
-    const read = (name: 'ca' | 'cert' | 'key'): Buffer | undefined => {
+    const read = (name: 'ca' | 'cert' | 'key'): string | undefined => {
       const path = this.#files[name]
       if (path && (typeof path !== 'string' || path.includes('-----'))) throw new Error(`${name} is not a path`) // never print a key
-      return path ? readFileSync(path) : undefined
+      return path ? readText(path) : undefined
     }
     try {
       const ca = read('ca'), cert = read('cert'), key = read('key'), files = [ca, cert, key].map(String).join('\0')
       if (latest?.files === files) return latest.credentials
-      if (ca) new X509Certificate(ca) // createSecureContext accepts any text, and then trusts nobody
-      const context = createSecureContext({ ca, cert, key }), parsed = cert && new X509Certificate(cert)
+      for (const [path, text] of [[this.#files.ca, ca], [this.#files.cert, cert], [this.#files.key, key]]) {
+        if (path) checkPem(path, text ?? '')
+      }
+      if (ca) new X509Certificate(ca) // createSecureContext accepts a file without certificates, and then trusts nobody
+      const context = createSecureContext({ ca, cert, key }), parsed = cert ? new X509Certificate(cert) : undefined
       const validity = parsed && { start: Date.parse(parsed.validFrom), end: Date.parse(parsed.validTo) }
       latest = { files, credentials: { context, member: parsed && memberOfCertificate(parsed), validity } }
       return latest.credentials
     } catch (cause) {
-      throw new Error(`ca, cert and key must be the paths of PEM files: ${messageOf(cause)}`, { cause })
+      // OpenSSL's errors, such as that of a key for another certificate, name no file.
+      const named = cause instanceof Error && 'library' in cause ? ` (${Object.values(this.#files).filter(Boolean).join(', ')})` : ''
+      throw new Error(`ca, cert and key must be the paths of PEM files${named}: ${messageOf(cause)}`, { cause })
     }
   }
 

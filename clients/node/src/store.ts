@@ -50,7 +50,7 @@ function refuseConflict(url: string): void {
 }
 
 function isMemory(url: string): boolean {
-  return /^[^:]*memory:\/\//i.test(url)
+  return url.trim().toLowerCase().startsWith('memory://')
 }
 
 /** Refuses a TTL that only a job may have. */

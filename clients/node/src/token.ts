@@ -1,5 +1,6 @@
-import { readFileSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { readText, visible } from './input-files.js'
 
 const maxBytes = 64 << 10
 
@@ -19,7 +20,8 @@ export function tokenFrom(file: string): () => string {
 
 function read(path: string): string {
   const status = statSync(path)
-  const token = status.isFile() && status.size <= maxBytes ? readFileSync(path, 'utf8').trim() : ''
-  if (/^[!-~]+$/.test(token)) return token
-  throw new Error(`the token file ${path} is empty, or contains more than the token`)
+  if (!status.isFile() || status.size > maxBytes) throw new Error(`the token file ${path} is not a regular file of at most 64 KiB`)
+  const token = readText(path).trim(), odd = /[^!-~]|["']/.exec(token)?.[0]
+  if (token && !odd) return token
+  throw new Error(`the token file ${path} ${odd ? `contains "${visible(odd)}"` : 'is empty'}; it must contain only the token`)
 }

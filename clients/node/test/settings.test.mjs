@@ -95,6 +95,39 @@ export default function () {
     for (const settings of [earlier, new Settings(options)]) assert.equal(await settings.bearer(), 'two')
   })
 
+  it('reads files as people save them', async () => {
+    const path = join(temporary(), 'saved'), ca = readFileSync(cluster.ca, 'utf8'), other = readFileSync(issued('bob.pem'), 'utf8')
+    for (const text of [`\ufeff${ca}${other}`, `${other}# a comment\n${ca}`.replaceAll('\n', ' \r\n')]) {
+      writeFileSync(path, text)
+      assert.equal(await leader('settings/none', { ca: path }), undefined)
+    }
+    writeFileSync(path, '\ufefftoken \r\n')
+    assert.equal(await new Settings({ tokenFile: path }).bearer(), 'token')
+  })
+
+  it('names a refused file and the cause', () => {
+    const path = join(temporary(), 'saved'), ca = readFileSync(cluster.ca, 'utf8')
+    for (const [option, content, cause] of [
+      ['ca', Buffer.from(`\ufeff${ca}`, 'utf16le'), 'save it as UTF-8'],
+      ['ca', `${ca}\n\ufeff${ca}`, 'contains "\\ufeff"'],
+      ['ca', ca.replaceAll('--', '\u2014') + ca, 'line 1 contains "\\u2014"'],
+      ['ca', `  ${ca}${ca}`, 'line 1 is indented'],
+      ['ca', `${ca.replaceAll('\n', '\\n')}\n${ca}`, 'line 1 has BEGIN and END on one line'],
+      ['ca', `${ca.slice(0, 100)}\n${ca}`, 'line 1 is incomplete'],
+      ['ca', ca.slice(28) + ca, 'is incomplete'],
+      ['ca', ca + ca.slice(0, 93) + ca.slice(158), 'is incomplete'],
+      ['ca', '', 'has no PEM block'],
+      ['tokenFile', Buffer.from('\ufeffhunter', 'utf16le'), 'save it as UTF-8'],
+      ['tokenFile', 'hunter\u200b', 'contains "\\u200b"'],
+      ['tokenFile', '\'hunter\'', 'contains "\'"'],
+      ['cluster', '{"nodes":\u00a0[]}', '\\u00a0'],
+    ]) {
+      writeFileSync(path, content)
+      assert.throws(() => new Settings({ [option]: path }), ({ message }) =>
+        message.includes(path) && message.includes(cause) && !message.includes('hunter'), cause)
+    }
+  })
+
   it('follows changed variables', async () => {
     const dir = temporary()
     for (const name of ['ann', 'bob']) rewrite(join(dir, name), fileFor(name))

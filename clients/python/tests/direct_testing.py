@@ -47,11 +47,12 @@ class TestingTest(ClusterCase):
     def test_a_memory_store_is_private_to_its_name_and_empty_after_close(self) -> None:
         before = children_of(os.getpid())
         for _ in range(2):
-            stores = "memory://a", ' DATABASE_URL="memory://a"\r\n', "memory://b"
+            stores = "memory://a", " memory://a\r\n", "memory://b"
             self.assertEqual([leadership.once("job", "k", id, store=store).ran for store in stores], [True, False, True])
             leadership.close()
             self.assertEqual(children_of(os.getpid()), before)
         self.assertRaisesRegex(leadership.Refused, "invalid name", leadership.leader, "job", store="memory://a b")
+        self.assertRaisesRegex(leadership.Refused, "is in quotes", leadership.leader, "job", store='"memory://a"')
 
     def test_run_campaigns_again_after_end_lease_and_returns_after_close(self) -> None:
         leases: queue.Queue[leadership.Lease] = queue.Queue()

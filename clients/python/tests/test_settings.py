@@ -5,7 +5,7 @@ import os
 import pathlib
 import re
 import subprocess
-from typing import Unpack
+from typing import Unpack, cast
 from unittest import mock
 
 import leadership
@@ -91,3 +91,36 @@ class SettingsTest(ClusterCase):
         rewrite(path, "two")
         for cluster in earlier, Cluster({"token_file": path}):
             self.assertEqual(cluster.headers(), {"Authorization": "Bearer two"})
+
+    def test_files_as_people_save_them(self) -> None:
+        ca, other, path = (self.tls / "ca.pem").read_text(), (self.tls / "bob.pem").read_text(), self.dir / "saved"
+        for text in f"\ufeff{ca}{other}", f"{other}# a comment\n{ca}".replace("\n", " \r\n"):
+            path.write_bytes(text.encode())
+            self.assertEqual(Cluster({"ca": path}).prepare().cert_store_stats()["x509"], 2)
+        path.write_text(re.sub("(?m)^", "# ", other) + "\n" + (self.tls / "ann.pem").read_text())
+        self.assertEqual(Cluster({"cert": path, "cert_key": self.tls / "ann-key.pem"}).member(), "ann")
+        path.write_bytes(b"\xef\xbb\xbftoken \r\n")
+        self.assertEqual(Cluster({"token_file": path}).token(), "token")
+
+    def test_a_refused_file_is_named_with_the_cause(self) -> None:
+        ca, path = (self.tls / "ca.pem").read_text(), self.dir / "saved"
+        for option, content, cause in [
+            ("ca", ca.encode("utf-16"), "save it as UTF-8"),
+            ("ca", f"{ca}\n\ufeff{ca}".encode(), r"contains '\ufeff'"),
+            ("ca", (ca.replace("--", "\u2014") + ca).encode(), r"line 1 contains '\u2014'"),
+            ("ca", f"  {ca}{ca}".encode(), "line 1 is indented"),
+            ("ca", (ca.replace("\n", r"\n") + "\n" + ca).encode(), "line 1 has BEGIN and END on one line"),
+            ("ca", f"{ca[:100]}\n{ca}".encode(), "line 1 is incomplete"),
+            ("ca", (ca[28:] + ca).encode(), "is incomplete"),
+            ("ca", (ca + ca[:93] + ca[158:]).encode(), "cannot load"),
+            ("token_file", "hunter".encode("utf-16"), "save it as UTF-8"),
+            ("token_file", "hunter\u200b".encode(), r"contains '\u200b'"),
+            ("token_file", b'"hunter"', "contains '\"'"),
+            ("cluster", "{\u00a0}".encode(), r"found '\xa0'"),
+        ]:
+            path.write_bytes(content)
+            with self.assertRaises((OSError, ValueError)) as caught:
+                Cluster(cast(leadership.ClusterOptions, {option: path})).prepare()
+            self.assertIn(str(path), str(caught.exception))
+            self.assertIn(cause, str(caught.exception))
+            self.assertNotIn("hunter", str(caught.exception))

@@ -1,6 +1,5 @@
 """Decides when to leave a connection whose certificate was renewed, so that the nodes do not warn of the old one."""
 
-import base64
 import calendar
 import contextlib
 import http.client
@@ -14,6 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from . import _clock, _native
+from ._input_files import content_of, first_certificate
 from ._options import Path
 
 log = logging.getLogger("leadership")
@@ -28,7 +28,6 @@ _REFUSED = (
 )
 _NOTICE = 7 * 86400  # seconds; nodes warn this early, or in the last quarter of a short lifetime
 _CHECK_EVERY = 5  # seconds
-_MAX_FILE = 1 << 20  # bytes
 _TIME = rb"(?:\x17\x0d|\x18\x0f)(\d{2,4})(\d{10})Z"  # in DER; the standard library cannot parse a client's certificate
 
 
@@ -40,9 +39,7 @@ class Validity(NamedTuple):
 def validity_of(path: Path | None) -> Validity | None:
     """Return the dates of the first certificate in a file, or None if it cannot be read."""
     try:
-        with open(path or "", "rb") as file:
-            der = base64.b64decode(file.read(_MAX_FILE).partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-")[0])
-        found = re.search(_TIME * 2, der)
+        found = re.search(_TIME * 2, first_certificate(content_of(path or "")))
         return Validity(_seconds(found[1], found[2]), _seconds(found[3], found[4])) if found else None
     except (OSError, ValueError):
         return None

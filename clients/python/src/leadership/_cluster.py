@@ -3,7 +3,6 @@
 import _socket
 import base64
 import contextlib
-import encodings.utf_8_sig  # noqa: F401 - a fork during its first use would copy the lock of the import
 import functools
 import http.client
 import json
@@ -18,13 +17,13 @@ from collections.abc import Hashable
 
 from . import _clock, _fork_gate, _tls
 from ._certificate import TRIAL_TIMEOUT, DatedConnection, Validity, validity_of
+from ._input_files import check_pem, content_of, first_certificate, read_token
 from ._options import ClusterOptions, Json, Path
 from ._outage import Outage
 from ._overtime import Contact
 from ._resolver import look_up
 from ._secrets import masked
 
-_MAX_FILE = 1 << 20  # bytes
 _MAX_ENDPOINTS = 64
 _MAX_PROBLEM = 1000  # bytes of a refusal that are logged
 
@@ -112,12 +111,16 @@ class Cluster:
     def _new_context(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         try:
+            for path in self._ca, self._cert, self._key:
+                check_pem(path)
             if self._ca:
                 context.load_verify_locations(self._ca)
             else:
                 context.load_default_certs()
             if self._cert:
                 context.load_cert_chain(self._cert, self._key, password="")  # never prompt on the terminal
+        except ValueError as error:
+            raise OSError(str(error)) from None
         except OSError as error:
             files = f"the CA {self._ca}, certificate {self._cert} or key {self._key}"
             raise OSError(f"cannot load {files}: {error}{self._origin}") from None
@@ -133,7 +136,7 @@ class Cluster:
     def member(self) -> str:
         """Return the member that the credential names, or "" to let the nodes decide."""
         try:
-            name = _member_of_certificate(_content_of(self._cert)) if self._cert else ""
+            name = _member_of_certificate(content_of(self._cert)) if self._cert else ""
         except (OSError, ValueError):
             self.prepare()  # its error names all files
             raise
@@ -153,19 +156,12 @@ class _TokenFile:
 
     def __init__(self, path: Path) -> None:
         self.path = os.path.abspath(path)
-        self._token = self._read()
+        self._token = read_token(self.path)
 
     def __call__(self) -> str:
         with contextlib.suppress(OSError, ValueError):
-            self._token = self._read()
+            self._token = read_token(self.path)
         return self._token
-
-    def _read(self) -> str:
-        with open(self.path, encoding="utf-8-sig", errors="replace") as file:
-            token = file.read(_MAX_FILE).strip()
-        if not re.fullmatch(r"[!-~]+", token):
-            raise ValueError(f"the token file {self.path} is empty, or contains more than the token")
-        return token
 
 
 def _origin_of(found: Json, *names: str) -> str:
@@ -214,16 +210,7 @@ def _read_file(given: Path | None) -> Json:
         raise FileNotFoundError(f"the cluster file {masked(str(given)):.200} does not exist; pass a database URL as store=")
     if os.path.isdir(path):
         path = os.path.join(path, "cluster.json")
-    return _parse_file(path, _content_of(path))
-
-
-def _content_of(path: Path) -> bytes:
-    """Every call reads its files again, so this makes few system calls."""
-    with open(path, "rb", buffering=0) as file:
-        content = b""
-        while len(content) < _MAX_FILE and (part := file.read(1 << 14)):
-            content += part
-        return content
+    return _parse_file(path, content_of(path))
 
 
 @functools.lru_cache(4)
@@ -244,15 +231,19 @@ def _parse_file(path: str, text: bytes) -> Json:
             "reader": {} if member else credential("read"),
         }
         return {**found, "path": path, "endpoints": [node["http"] for node in content["nodes"] if node.get("http")]}
+    except json.JSONDecodeError as error:
+        problem = f"found {error.doc[error.pos : error.pos + 1]!a}: {error}"
+    except UnicodeDecodeError as error:
+        problem = f"{error}; save it as UTF-8 text"
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
+        problem = repr(error)
+    raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {problem}")
 
 
 @functools.lru_cache(4)
 def _member_of_certificate(text: bytes) -> str:
     """Return NAME from spiffe://CLUSTER/member/NAME. In DER, a URI's length precedes it."""
-    pem = re.search(b"-----BEGIN CERTIFICATE-----([^-]*)-----END", text)
-    der = base64.b64decode(pem[1]) if pem else b""
+    der = first_certificate(text)
     for uri in re.finditer(b"spiffe://", der):
         if name := re.fullmatch(rb"spiffe://[^/]+/member/(.+)", der[uri.start() : uri.start() + der[uri.start() - 1]]):
             return name[1].decode()

@@ -109,7 +109,7 @@ def _refuse_conflict(url: str) -> None:
 
 
 def _is_memory(url: str) -> bool:
-    return bool(re.match("[^:]*memory://", url, re.I))
+    return url.strip().lower().startswith("memory://")
 
 
 def _registry_of(options: Mapping[str, object]) -> str | None:
