@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
+	"os"
+	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // Block is a PEM block and the line on which it starts.
@@ -17,55 +22,52 @@ type Block struct {
 	Line int
 }
 
-// boundary matches the start of the first or last line of a block, even if an editor has replaced its dashes.
-var boundary = regexp.MustCompile(`[-\p{Pd}]{2,} ?(BEGIN|END) [A-Z0-9 ]+[-\p{Pd}]{0,5}`)
+// boundary matches a line that is meant to begin or end a block, even if an editor has replaced its dashes or spaces, or
+// if it was appended to a file in UTF-16, where two dashes read as U+2D2D.
+var boundary = lazy.Regexp(`(?m)^[^#\n]*(?:\p{Pd}{2} ?(?:BEGIN|END)\pZ[A-Z0-9]|\b(?:BEGIN|END).?CERTIFICATE|\x{2D2D}{2}).*`)
 
-// ParsePEM returns all blocks in text that [Decode] returned. Unlike [pem.Decode], it reports a damaged block instead
-// of skipping it. Blocks may be indented, and may follow each other without a line break. Text between blocks is a
-// comment, and so is a line that starts with #.
+// ParsePEM returns all blocks in text that [Decode] returned. [pem.Decode] skips a damaged block, so ParsePEM requires
+// a block from each pair of BEGIN and END lines. Text between blocks is a comment, and so is a line that starts with #.
 func ParsePEM(text []byte) ([]Block, error) {
 	var blocks []Block
-	var open []byte // the block that has begun
-	number, begun := 0, 0
-	for line := range bytes.Lines(text) {
-		number++
-		if line = bytes.TrimSpace(line); bytes.HasPrefix(line, []byte("#")) {
-			continue
+	line, counted := 1, 0
+	for pair := range slices.Chunk(boundary().FindAllIndex(text, -1), 2) {
+		start, end := pair[0][0], pair[len(pair)-1][1]
+		line, counted = line+bytes.Count(text[counted:start], []byte("\n")), start
+		block, _ := pem.Decode(text[start:end])
+		if block == nil {
+			return nil, fmt.Errorf("the PEM block at line %d %s", line, damage(string(text[start:end])))
 		}
-		for len(line) > 0 {
-			at := boundary.FindIndex(line)
-			if at == nil {
-				if open != nil {
-					open = fmt.Appendf(open, "%s\n", line)
-				}
-				break
-			}
-			before, marker := line[:at[0]], line[at[0]:at[1]]
-			line = line[at[1]:]
-			switch begins := bytes.Contains(marker, []byte("BEGIN ")); {
-			case begins && open != nil:
-				return nil, damaged(begun, "has no END line")
-			case begins:
-				open, begun = fmt.Appendf(nil, "%s\n", marker), number
-			case open == nil:
-				return nil, damaged(number, "has no BEGIN line")
-			default:
-				block, _ := pem.Decode(fmt.Appendf(open, "%s\n%s\n", before, marker))
-				if block == nil {
-					return nil, damaged(begun, "is damaged")
-				}
-				blocks, open = append(blocks, Block{*block, begun}), nil
-			}
-		}
-	}
-	if open != nil {
-		return nil, damaged(begun, "has no END line")
+		blocks = append(blocks, Block{*block, line})
 	}
 	return blocks, nil
 }
 
-func damaged(line int, how string) error {
-	return fmt.Errorf("the PEM block at line %d %s; copy it again from the original, or remove it", line, how)
+// damage says why [pem.Decode] has refused a block, and what to do. It quotes nothing that can be part of a key.
+func damage(block string) string {
+	const copyAgain = "; copy it again from the original, or remove it"
+	first, _, _ := strings.Cut(block, "\n")
+	last := block[strings.LastIndexByte(block, '\n')+1:]
+	odd := strings.TrimLeftFunc(block, func(r rune) bool { return r < utf8.RuneSelf })
+	switch {
+	case strings.Contains(first, "\u2D2D"):
+		return "is UTF-8 in a file that starts as UTF-16; save each part as UTF-8 text, and join them again"
+	case odd != "":
+		return fmt.Sprintf("contains %+.1q, which is not ASCII%s", odd, copyAgain)
+	case strings.Contains(first, `\n`):
+		return `has \n in place of its line breaks; replace each \n with a line break`
+	case !strings.Contains(first, "BEGIN"):
+		return "has no BEGIN line" + copyAgain
+	case strings.Contains(first, "--END"), strings.Contains(last, "END") && strings.Contains(last, "BEGIN"):
+		return "has BEGIN and END on one line; put each on a line of its own"
+	case !strings.Contains(last, "END"):
+		return "has no END line" + copyAgain
+	case first != strings.TrimLeft(first, " \t"), last != strings.TrimLeft(last, " \t"):
+		return "is indented; remove the spaces at the start of its lines"
+	case strings.ContainsAny(first+last, `"'`):
+		return "is in quotes; remove them"
+	}
+	return "is damaged" + copyAgain
 }
 
 // PEM returns all blocks in the file at path. See [ParsePEM].
@@ -82,6 +84,29 @@ func PEM(path string) ([]Block, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return blocks, nil
+}
+
+// CheckPEM is for a file that a library reads itself. It refuses one of which [pem.Decode] would skip a block, or that
+// has an incomplete certificate.
+func CheckPEM(path string) error {
+	blocks, err := PEM(path)
+	if err != nil {
+		return err
+	}
+	rest, err := os.ReadFile(path) // PEM has checked its size
+	if err != nil {
+		return err
+	}
+	for _, b := range blocks {
+		var raw *pem.Block
+		if raw, rest = pem.Decode(rest); raw == nil || !bytes.Equal(raw.Bytes, b.Bytes) {
+			return fmt.Errorf("%s: save it as UTF-8 without a byte order mark, and with LF or CRLF line endings", path)
+		}
+		if after, err := asn1.Unmarshal(b.Bytes, new(asn1.RawValue)); b.Type == "CERTIFICATE" && (err != nil || len(after) > 0) {
+			return fmt.Errorf("%s: the certificate at line %d is damaged; replace or remove it", path, b.Line)
+		}
+	}
+	return nil
 }
 
 // Certificates returns the certificates in a PEM file, in order. The file must contain at least one, and may also

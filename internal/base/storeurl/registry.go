@@ -25,9 +25,9 @@ const (
 // ErrEmptyFlag keeps an empty shell variable from selecting the default registry.
 var ErrEmptyFlag = errors.New("--registry is empty; give a schema or key prefix, or leave the flag out")
 
-// RegistryName returns the name in an option, or else that in [RegistryVariable], without white space and quotes around it.
+// RegistryName returns the name in an option, or else that in [RegistryVariable], without white space around it.
 func RegistryName(option string) string {
-	return cmp.Or(unquote(option), unquote(os.Getenv(RegistryVariable)))
+	return cmp.Or(strings.TrimSpace(option), strings.TrimSpace(os.Getenv(RegistryVariable)))
 }
 
 // WithRegistry returns a URL that selects the schema or prefix that [RegistryName] returns, if there is one. It refuses a
@@ -41,6 +41,9 @@ func WithRegistry(text, option string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := checkEnds("the name in the registry option or "+RegistryVariable, name); err != nil {
+		return "", err
+	}
 	if len(name) > maxRegistryName || strings.ContainsFunc(name, unicode.IsControl) || strings.ContainsAny(name, "=@") {
 		return "", fmt.Errorf("invalid name in the registry option or %s; use a schema or key prefix such as shop, of at most %d bytes, "+
 			"without =, @ or control characters", RegistryVariable, maxRegistryName)
@@ -51,7 +54,7 @@ func WithRegistry(text, option string) (string, error) {
 	} else if u.Query.Has(parameter) {
 		return "", fmt.Errorf("the registry option or %s names %.60q, but the store URL has %s=%.60q; remove one of them", RegistryVariable, name, parameter, own)
 	}
-	text, separator := clean(text), "?"
+	text, separator := trim(text), "?"
 	if keyword.MatchString(text) { // in front, because an empty last value would swallow it
 		return Keywords(map[string]string{parameter: name}) + " " + text, nil
 	}

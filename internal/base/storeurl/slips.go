@@ -10,7 +10,10 @@ import (
 )
 
 var (
-	assignment = regexp.MustCompile(`^(?:export\s+)?(?:[A-Z][A-Z0-9_]*|[\w.]*(?:url|uri|dsn))\s*=`)
+	// assignment matches a whole line of an env file, which would otherwise pass for a keyword string.
+	assignment   = regexp.MustCompile(`^(?:export\s+)?(?:[A-Z][A-Z0-9_]*|[\w.]*(?:url|uri|dsn))\s*=[\s"']*(?:[\w:+-]+://|[\w.]+\s*=)`)
+	quoted       = regexp.MustCompile("^[\"'`\\p{Pi}]")
+	invisibleEnd = regexp.MustCompile(`^\p{Cf}|\p{Cf}$`)
 	// swallowedLogin matches a password that a wrong separator has made a part of something else.
 	swallowedLogin    = regexp.MustCompile(`(?i)(?:^|[^\w.])(?:ssl|pg|db_)?(?:password|pwd)\s*=|://\S*:\S*@`)
 	swallowedRegistry = regexp.MustCompile(`(leadership_schema|leadership\.clocks)\s*=`)
@@ -27,29 +30,27 @@ const (
 	registryMayChange = "if jobs have already run with this mistake, the corrected URL may name another registry, which starts empty"
 )
 
-// clean removes what env files leave around a URL: white space, quotes, and the name of the variable.
-func clean(text string) string {
-	text = unquote(text)
-	if name := assignment.FindString(text); name != "" {
-		if value := unquote(text[len(name):]); syntax.MatchString(value) || keyword.MatchString(value) {
-			return value
-		}
+// trim removes the white space around a URL. The last value of a keyword string may end with an escaped space.
+func trim(text string) string {
+	if trimmed := strings.TrimSpace(text); !strings.HasSuffix(trimmed, `\`) {
+		return trimmed
 	}
 	return text
 }
 
-func unquote(text string) string {
-	for {
-		t := strings.TrimSpace(strings.TrimPrefix(text, "\uFEFF"))
-		switch last := len(t) - 1; {
-		case last > 0 && t[0] == t[last] && (t[0] == '"' || t[0] == '\''):
-			text = t[1:last]
-		case strings.HasSuffix(t, `\`): // the last value of a keyword string may end with an escaped space
-			return text
-		default:
-			return t
-		}
+// checkEnds refuses what env files and web pages leave around a URL or a name. It shows no visible part of the text.
+func checkEnds(what, text string) error {
+	switch invisible := invisibleEnd.FindString(text); {
+	case invisible != "" && strings.HasPrefix(text, invisible):
+		return fmt.Errorf("%s starts with the invisible character %+q; remove it", what, invisible)
+	case invisible != "":
+		return fmt.Errorf("%s ends with the invisible character %+q; remove it; %s", what, invisible, registryMayChange)
+	case quoted.MatchString(text):
+		return fmt.Errorf("%s is in quotes; remove them, also in a file for docker --env-file, which keeps them", what)
+	case assignment.MatchString(text):
+		return fmt.Errorf("%s starts with the name of a variable; remove everything up to the first =", what)
 	}
+	return nil
 }
 
 // checkQuery refuses parameters that were not joined or encoded properly. It needs them as they were written.

@@ -8,17 +8,36 @@ import (
 )
 
 func TestURLsFromEnvFiles(t *testing.T) {
-	for _, text := range []string{"postgres://u:p@db/app", "redis://h:1", "etcd://h?prefix=shop", "host=db password='a b'"} {
-		want, _ := Parse(text)
-		for _, form := range []string{"%s\r", " %s\r\n", `"%s"`, "'%s'\r", "DATABASE_URL=%s", "\uFEFFexport DB=\"%s\"\r", `"database_url = %s"`} {
-			got, err := Parse(fmt.Sprintf(form, text))
-			if err != nil {
-				t.Fatalf("%s in %q: %v", text, form, err)
+	for _, text := range []string{"postgres://u:hunter@db/app", "redis://h:1", "etcd://h?prefix=shop", "host=db password='hunter 2'"} {
+		clean, _ := Parse(text)
+		for form, want := range map[string]string{
+			"%s\r":              "",
+			" %s\r\n":           "",
+			"\t%s\u00a0":        "",
+			`"%s"`:              "is in quotes",
+			" '%s'\r":           "is in quotes",
+			"“%s”":              "is in quotes",
+			"DATABASE_URL=%s":   "the name of a variable",
+			`export DB="%s"`:    "the name of a variable",
+			"database_url = %s": "the name of a variable",
+			"\uFEFF%s":          `starts with the invisible character "\ufeff"`,
+			"%s\u200b\n":        `ends with the invisible character "\u200b"`,
+		} {
+			written := fmt.Sprintf(form, text)
+			got, err := Parse(written)
+			if want == "" && !reflect.DeepEqual(got, clean) || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%q: got %#v, %v; want %s", written, got, err, want)
 			}
-			if !reflect.DeepEqual(got, want) {
-				t.Errorf("%s in %q: got %#v", text, form, got)
+			if shown := fmt.Sprint(err, Redact(written)); strings.Contains(shown, "hunter") {
+				t.Errorf("%q is shown as %s", written, shown)
 			}
 		}
+	}
+}
+
+func TestAKeywordStringMayEndWithAnEscapedSpace(t *testing.T) {
+	if u, err := Parse(`host=db password=a\ `); err != nil || u.Query.Get("password") != "a " {
+		t.Errorf("got %#v, %v", u, err)
 	}
 }
 
@@ -66,15 +85,17 @@ func TestMisplacedPasswords(t *testing.T) {
 }
 
 func TestWithRegistry(t *testing.T) {
-	t.Setenv(RegistryVariable, "\"shop\"\r")
+	t.Setenv(RegistryVariable, " shop\r")
 	for _, c := range []struct{ text, option, want string }{
-		{"'postgres://u:a?b@db/app'", "", "postgres://u:a?b@db/app?leadership_schema=shop"},
+		{"postgres://u:a?b@db/app", "", "postgres://u:a?b@db/app?leadership_schema=shop"},
 		{"postgres://db?pool=5\r", "own", "postgres://db?pool=5&leadership_schema=own"},
 		{"host=db sslmode=", "", "leadership_schema=shop host=db sslmode="},
 		{"redis://h", "a&b/", "redis://h?prefix=a%26b%2F"},
 		{"etcd://h?prefix=shop/", "", "etcd://h?prefix=shop/"},
 		{"redis://h?prefix=shop/", "", "remove one of them"},
 		{"postgres://db?leadership_schema=shop", "own", "remove one of them"},
+		{"redis://h", `"shop"`, "which keeps them"},
+		{"redis://h", "\uFEFFshop", `"\ufeff"; remove it`},
 		{"redis://h", "redis://:password@h", "control characters"},
 	} {
 		got, err := WithRegistry(c.text, c.option)

@@ -50,12 +50,16 @@ var (
 )
 
 // Parse also accepts PostgreSQL's keyword strings. It refuses a URL in which a part of the password could be taken for a
-// host, a database or a parameter, because errors quote those. It ignores white space and quotes around the URL, and NAME= before it.
+// host, a database or a parameter, because errors quote those. It ignores white space around the URL.
 func Parse(text string) (*URL, error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("the store URL has %d bytes; at most %d are allowed", len(text), maxBytes)
 	}
-	u, err := split(clean(text))
+	text = trim(text)
+	if err := checkEnds("the store URL", text); err != nil {
+		return nil, err
+	}
+	u, err := split(text)
 	if err == nil {
 		err = u.checkParts()
 	}
@@ -112,7 +116,7 @@ func Redact(text string) string {
 		return ""
 	}
 	if untrimmed, _ := Untrimmed(text); untrimmed == "" { // otherwise the white space may choose the registry
-		text = clean(text)
+		text = trim(text)
 	}
 	if keyword.MatchString(text) {
 		settings := u.Settings()

@@ -3,10 +3,22 @@ package strict
 import (
 	"encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 )
 
 // Whatever JSON accepts, it reads as encoding/json does.
+func TestJSONShowsAnInvisibleCharacter(t *testing.T) {
+	for text, want := range map[string]string{
+		"{\"é\": 1,\n\u00a0\"b\": 2}": `line 2 contains "\u00a0"`,
+		"{“a”: 1}":                    `line 1 contains "\u201c"`,
+	} {
+		if _, problem := ParseJSON([]byte(text), 2); problem == nil || !strings.Contains(problem.String(), want) {
+			t.Errorf("%q: got %v, want %s", text, problem, want)
+		}
+	}
+}
+
 func FuzzJSON(f *testing.F) {
 	type item struct {
 		Name string `json:"name"`
