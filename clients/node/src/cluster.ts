@@ -2,7 +2,7 @@ import { existsSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { messageOf } from './errors.js'
-import { readText, visible } from './input-files.js'
+import { parseJson, readText } from './input-files.js'
 import { masked } from './secrets.js'
 
 /** The content of a cluster file, with absolute paths. */
@@ -51,13 +51,12 @@ export function readCluster(path?: string): Readonly<Cluster> {
     if (latest?.file !== file || latest.text !== text) latest = { file, text, cluster: parse(text, file) }
     return latest.cluster
   } catch (cause) {
-    const problem = cause instanceof SyntaxError ? visible(cause.message) : messageOf(cause)
-    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${problem}`, { cause })
+    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients: ${messageOf(cause)}`, { cause })
   }
 }
 
 function parse(text: string, file: string): Cluster {
-  const { nodes, ca, clients, witness } = JSON.parse(text) as ClusterFile
+  const { nodes, ca, clients, witness } = parseJson(text) as ClusterFile
   const beside = (name?: string): string | undefined => name ? resolve(dirname(file), name) : undefined
   const [member, reader] = [clients?.member, clients?.read].map(own => own?.cert || own?.key || own?.tokenFile ? own : undefined)
   const client = member ?? reader

@@ -14,6 +14,16 @@ export function readText(path: string): string {
   return text
 }
 
+/** Like `JSON.parse`, but its error shows the character at fault, which may be invisible. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch (cause) {
+    const { message } = cause as SyntaxError, found = text[Number(/at position (\d+)/.exec(message)?.[1])]
+    throw new SyntaxError(visible(found ? `found '${found}': ${message}` : message), { cause })
+  }
+}
+
 /** Writes each character that is not printable ASCII as an escape. */
 export function visible(text: string): string {
   return text.replace(/[^ -~]/g, odd => `\\u${odd.charCodeAt(0).toString(16).padStart(4, '0')}`)

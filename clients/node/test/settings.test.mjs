@@ -120,6 +120,7 @@ export default function () {
       ['tokenFile', Buffer.from('\ufeffhunter', 'utf16le'), 'save it as UTF-8'],
       ['tokenFile', 'hunter\u200b', 'contains "\\u200b"'],
       ['tokenFile', '\'hunter\'', 'contains "\'"'],
+      ['cluster', '{\u200b}', '\\u200b'],
       ['cluster', '{"nodes":\u00a0[]}', '\\u00a0'],
     ]) {
       writeFileSync(path, content)
