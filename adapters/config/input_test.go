@@ -54,7 +54,7 @@ func TestAFileInAnotherEncodingIsReadOrRefusedByName(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"\xff\xfe" + string(utf16):      "",
-		"# header\n" + "\uFEFF" + least: "",
+		"# header\n" + "\uFEFF" + least: "line 2 starts with an invisible byte order mark",
 		string(utf16):                   "UTF-16 without a byte order mark",
 	} {
 		path := filepath.Join(t.TempDir(), "node.yaml")

@@ -93,6 +93,12 @@ func LoadAuthority(certPath, keyPath string) (*Authority, error) {
 
 // ParseAuthority is like [LoadAuthority] for a CA that is not stored in files. Its errors use the two names.
 func ParseAuthority(pair Pair, certName, keyName string) (*Authority, error) {
+	if _, err := inputfile.ParsePEM(pair.Cert); err != nil { // crypto/tls would skip a damaged block
+		return nil, fmt.Errorf("%s: %w", certName, err)
+	}
+	if _, err := inputfile.ParsePEM(pair.Key); err != nil {
+		return nil, fmt.Errorf("%s: %w", keyName, err)
+	}
 	a, err := authorityOf(pair)
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", certName, keyName, err)

@@ -65,6 +65,10 @@ func TestAuthoritySurvivesItsFiles(t *testing.T) {
 	if _, err := LoadAuthority(certPath, keyPath); err == nil || !strings.Contains(err.Error(), "does not match public key") {
 		t.Errorf("have %v", err)
 	}
+	damaged := Pair{Cert: []byte(string(a.CertPEM()[:100]) + "\n" + string(a.CertPEM())), Key: a.KeyPEM()}
+	if _, err := ParseAuthority(damaged, "ca.pem", "ca-key.pem"); err == nil || !strings.Contains(err.Error(), "ca.pem: the PEM block at line 1") {
+		t.Errorf("have %v", err)
+	}
 	leaf := nodeFiles(t, a, "node-1")
 	if _, err := LoadAuthority(leaf.Cert, leaf.Key); err == nil || !strings.Contains(err.Error(), "is not a certificate authority") {
 		t.Errorf("have %v", err)

@@ -35,7 +35,8 @@ func TestDirectRegistryNames(t *testing.T) {
 		d.says(1, "remove one of them", "jobs list --registry b --store "+named+"a")
 		d.says(1, "u:***@db", "status postgres://u:hunter@db/app")
 		job(true, d.url, "b", "--registry", "a")
-		job(false, "DATABASE_URL='"+d.url+"'", "a\r")
+		job(false, " "+d.url, "a\r")
+		d.says(1, "is in quotes", "jobs list --store '"+d.url+"'")
 		job(false, named+"a\r", "")
 
 		if strings.HasSuffix(named, "prefix=") { // where release 0.5 put the registry of such a URL

@@ -80,6 +80,23 @@ func secure(c *pgx.ConnConfig) error {
 	return err
 }
 
+// checkTLSFiles refuses a file of which pgx would skip a block, or that it would refuse without its name and the cause.
+func checkTLSFiles(settings map[string]string) error {
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		path, set := settings[name]
+		if !set {
+			path = os.Getenv("PG" + strings.ToUpper(name))
+		}
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // pgx reports a missing file
+			continue
+		}
+		if err := inputfile.CheckPEM(path); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
 // verifiesByDefault reports whether PGSSLMODE or a service file has the server's certificate checked.
 func verifiesByDefault(settings map[string]string) bool {
 	settings = maps.Clone(settings)

@@ -73,6 +73,9 @@ func parseURL(text string) (*target, error) {
 	if err == nil && c.RuntimeParams["hostaddr"] != "" && isSocket(c.Host) { // from a service file; pgx has set up no TLS
 		c, err = parse(c.RuntimeParams["hostaddr"])
 	}
+	if err != nil || slices.ContainsFunc(waysOf(c), func(way *pgconn.FallbackConfig) bool { return way.TLSConfig != nil }) {
+		err = cmp.Or(checkTLSFiles(settings), err)
+	}
 	if invalid, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
 		invalid.ConnString = storeurl.Redact(text) // pgx does not hide every way to give a password
 	}

@@ -97,9 +97,12 @@ func TestSecurityParameters(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
+	whole := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
+	damaged := url.PathEscape(fileWith(t, "ca", []byte(whole[:100]+"\n"+whole)))
 	verified := "db?sslmode=verify-full&sslrootcert=" + ca
 	for text, want := range map[string]string{
 		"db?sslmode=no-verify":                                           "<nil>",
+		"db?sslrootcert=" + damaged:                                      "line 1 has no END line",
 		"db?requiressl=1&requirepeer=postgres":                           "<nil>",
 		"db?sslaccept=strict&sslcert=" + ca:                              "<nil>",
 		"other?sslaccept=strict&sslcert=" + ca:                           "x509: certificate is valid for db",

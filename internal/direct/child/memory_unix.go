@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/anystore"
@@ -15,9 +16,8 @@ import (
 
 const maxMemories = 1024
 
-// memoryURL also matches with the quotes and the variable's name of an env file, like the URLs of other stores.
 var (
-	memoryURL  = regexp.MustCompile(`(?is)^\s*(?:(?:export\s+)?\w+=)?["']?memory://(.*?)["']?\s*$`)
+	memoryURL  = regexp.MustCompile(`(?is)^memory://(.*)`)
 	memoryName = regexp.MustCompile(`^[\w./-]{0,128}$`)
 )
 
@@ -31,7 +31,7 @@ type starter interface {
 type memories map[string]memory
 
 func (all memories) storeAt(url string) (starter, error) {
-	match := memoryURL.FindStringSubmatch(url)
+	match := memoryURL.FindStringSubmatch(strings.TrimSpace(url))
 	if match == nil {
 		return anystore.Parse(url)
 	}
