@@ -34,7 +34,7 @@ var rawReaders = map[string]string{
 	"internal/tool/devcluster/defaults.go": "the cluster files that it wrote, byte for byte",
 	"internal/base/inputfile/":             "it is the reader",
 	"internal/node/heaptrim/limit.go":      "/proc and cgroups",
-	"internal/node/nodeconfig/place.go":    "the note that leaderd migrate wrote",
+	"adapters/node/migrated.go":            "the note that leaderd migrate wrote",
 	"internal/witness/kernel_linux.go":     "/proc",
 	"internal/testcluster/":                "certificates that it issued in memory",
 	"sim/plants/":                          "source code, byte for byte",

@@ -10,10 +10,10 @@ import (
 
 // Access settles who may call the public API, and what for.
 type Access struct {
-	AnonymousRead bool            `yaml:"anonymousRead"`
-	Grants        []access.Entry  `yaml:"grants"`
-	Bearer        access.Bearer   `yaml:"bearer"`
-	Issuers       []access.Issuer `yaml:"issuers"`
+	AnonymousRead bool     `yaml:"anonymousRead"`
+	Grants        []Entry  `yaml:"grants"`
+	Bearer        Bearer   `yaml:"bearer"`
+	Issuers       []Issuer `yaml:"issuers"`
 }
 
 // Limits bound what callers can take from this node. What goes beyond is refused.

@@ -64,7 +64,7 @@ type Config struct {
 	Metrics Metrics `yaml:"metrics"`
 	Log     Log     `yaml:"log"`
 
-	Gossip gossip.Settings // what stands beside this, under mesh.gossip; without that block a node does not gossip
+	Gossip Gossip // what stands beside this, under mesh.gossip; without that block a node does not gossip
 
 	path string        // of the file
 	read *reader       // it knows where each setting was written

@@ -18,7 +18,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // etcdPage is how many entries or pieces of a snapshot are read at once. Each has up to 1 MiB.
@@ -39,7 +38,7 @@ type etcdStore struct {
 	leadRevision int64
 }
 
-func connectEtcd(ctx context.Context, c config.Etcd, secrets nodeconfig.Secrets) (oldStore, error) {
+func connectEtcd(ctx context.Context, c config.Etcd, secrets config.Credentials) (oldStore, error) {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: c.Endpoints, Username: c.Username, Password: secrets.Password, TLS: secrets.TLS,
 		DialTimeout: requestTimeout, Context: ctx, Logger: zap.NewNop(),

@@ -17,7 +17,6 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
@@ -76,7 +75,7 @@ func (l *storedLog) replay() (*replay, error) {
 }
 
 func connect(ctx context.Context, r *config.Registry) (oldStore, error) {
-	secrets, err := nodeconfig.StoreSecrets(r)
+	secrets, err := r.Credentials()
 	if err != nil {
 		return nil, fmt.Errorf("registry.%w", err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // fixture has the data directories of three killed nodes, written by release 0.1. The log of node-3 lacks the scope
@@ -64,7 +64,7 @@ func oldNodes(t testing.TB) (configs []*config.Config, copies []string) {
 // imported returns a node's registry, and checks that it is safe to start from.
 func imported(t *testing.T, c *config.Config) *registry.Registry {
 	t.Helper()
-	boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
+	boot, audit, err := raftlog.Read(nodeenv.LogOptions(c, c.DataDir))
 	must(t, err)
 	defer func() { must(t, audit.Close()) }()
 	g, _, _, err := raft.Read(boot, 0)
@@ -120,7 +120,7 @@ func TestInterruptedImportIsRepeated(t *testing.T) {
 		wantError(t, err, interrupted.Error())
 		for _, c := range configs { // a node either has its whole log, or refuses to start
 			if _, err := os.Stat(filepath.Join(c.DataDir, "log")); err != nil {
-				_, _, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
+				_, _, err := raftlog.Open(nodeenv.LogOptions(c, c.DataDir))
 				wantError(t, err, "leaderd import")
 			} else if _, err := os.Stat(filepath.Join(c.DataDir, oldName)); err == nil {
 				t.Errorf("step %d: both releases can start on %s", last, c.NodeID)

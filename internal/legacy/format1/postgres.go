@@ -15,7 +15,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/storeurl"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // keptPrefix starts the names of the old tables after the claim. It is the commit of release 0.1, and must never change,
@@ -29,7 +28,7 @@ type postgresStore struct {
 	prefix string // of the old tables' names
 }
 
-func connectPostgres(ctx context.Context, c config.Postgres, secrets nodeconfig.Secrets) (oldStore, error) {
+func connectPostgres(ctx context.Context, c config.Postgres, secrets config.Credentials) (oldStore, error) {
 	settings, err := pgx.ParseConfig(storeurl.ForPgx(c.URL))
 	if err != nil {
 		return nil, err

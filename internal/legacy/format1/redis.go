@@ -15,7 +15,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // redisPage is how many entries are read at once. Each has up to 1 MiB.
@@ -32,7 +31,7 @@ type redisStore struct {
 	prefix string
 }
 
-func connectRedis(c config.Redis, secrets nodeconfig.Secrets) oldStore {
+func connectRedis(c config.Redis, secrets config.Credentials) oldStore {
 	logging.Disable() // the library would print the errors that it returns
 	return &redisStore{prefix: c.Prefix, client: redis.NewClient(&redis.Options{
 		Addr: c.Address, Username: c.Username, Password: secrets.Password, DB: c.DB, TLSConfig: secrets.TLS,

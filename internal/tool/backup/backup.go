@@ -11,12 +11,11 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // Save writes the registry that the configurations name to the file at path.
 func Save(ctx context.Context, out io.Writer, configs []*config.Config, path string) error {
-	return readRegistry(ctx, configs, func(log *StoredLog) error { return Write(ctx, out, log, nodeconfig.Place(configs[0]), path) })
+	return readRegistry(ctx, configs, func(log *StoredLog) error { return Write(ctx, out, log, configs[0].Place(), path) })
 }
 
 // Write writes a log to a file, unless it may lack something.

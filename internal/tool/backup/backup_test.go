@@ -24,7 +24,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
@@ -104,7 +104,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 		}
 		var first [32]byte
 		for i, c := range configs {
-			boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
+			boot, audit, err := raftlog.Read(nodeenv.LogOptions(c, c.DataDir))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -179,7 +179,7 @@ func TestRestorationAboveAKnownFence(t *testing.T) {
 func TestATrailInParts(t *testing.T) {
 	h := backuptest.NewHistory(t, 20)
 	configs := backuptest.RaftConfigs(t.TempDir())[:2]
-	early, _, err := raftlog.Open(nodeconfig.LogOptions(configs[0], configs[0].DataDir))
+	early, _, err := raftlog.Open(nodeenv.LogOptions(configs[0], configs[0].DataDir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -379,7 +379,7 @@ func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
 func TestBackupOfANodeThatWrites(t *testing.T) {
 	h := backuptest.NewHistory(t, 300)
 	c := backuptest.RaftConfigs(t.TempDir())[0]
-	l, _, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
+	l, _, err := raftlog.Open(nodeenv.LogOptions(c, c.DataDir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // CreateLog atomically puts an empty log into the data directory of a node with an external store. The caller must
@@ -19,7 +19,7 @@ func CreateLog(c *config.Config) error {
 	if err := os.RemoveAll(staged); err != nil {
 		return err
 	}
-	log, _, err := raftlog.Open(nodeconfig.LogOptions(c, staged))
+	log, _, err := raftlog.Open(nodeenv.LogOptions(c, staged))
 	if err != nil {
 		return err
 	}

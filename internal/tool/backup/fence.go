@@ -20,7 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // maxFence is the largest fence that every reader of JSON keeps exact.
@@ -98,7 +98,7 @@ func (j *jump) run(ctx context.Context, s Store) error {
 	}
 	g := log.Registry
 	head, _ := g.History().Head()
-	j.row("registry", "%s, cluster %s", nodeconfig.Place(j.config), j.config.ClusterID)
+	j.row("registry", "%s, cluster %s", j.config.Place(), j.config.ClusterID)
 	j.row("closed", "%s", cmp.Or(log.Lead.Closed, "no"))
 	j.row("server", "%s; the log was last verified on %s", log.Identity, log.Lead.Identity)
 	j.row("log ends", "at entry %d of term %d, generation %d", log.Lead.Last, log.Lead.Term, log.Lead.Generation)
@@ -170,7 +170,7 @@ func readDirectory(c *config.Config) (g *registry.Registry, found string, err er
 	if err != nil || !there {
 		return registry.New(0), "none, so a new log is created", err
 	}
-	log, boot, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
+	log, boot, err := raftlog.Open(nodeenv.LogOptions(c, c.DataDir))
 	if err != nil {
 		return nil, "", err
 	}

@@ -22,7 +22,7 @@ import (
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
@@ -292,7 +292,7 @@ func TestJumpOfARaftNode(t *testing.T) {
 		if !strings.Contains(out.String(), of.says) {
 			t.Errorf("%q is not told:\n%s", of.says, &out)
 		}
-		log, boot, err := raftlog.Open(nodeconfig.LogOptions(of.config, of.config.DataDir))
+		log, boot, err := raftlog.Open(nodeenv.LogOptions(of.config, of.config.DataDir))
 		if err != nil {
 			t.Fatal(err)
 		}

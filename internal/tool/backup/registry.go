@@ -20,7 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // Store is an open external store.
@@ -49,7 +49,7 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || nodeconfig.Place(c) != nodeconfig.Place(configs[0]) {
+		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || c.Place() != configs[0].Place() {
 			return nil, fmt.Errorf("%s and %s belong to different registries; clusterId, peers and registry must be the same", paths[0], path)
 		}
 	}
@@ -60,7 +60,7 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 func WithStore(ctx context.Context, c *config.Config, use func(Store) error) error {
 	s, err := allstores.Open(ctx, c, slog.Default())
 	if err != nil {
-		return fmt.Errorf("%s: %w", nodeconfig.Place(c), err)
+		return fmt.Errorf("%s: %w", c.Place(), err)
 	}
 	return errors.Join(use(s), s.Close())
 }
@@ -112,7 +112,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*Store
 				strings.Join(log.Damaged, " and "))
 		}
 		if log.Registry.ClusterID() == "" {
-			return errors.New(strings.Join(append([]string{nodeconfig.Place(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
+			return errors.New(strings.Join(append([]string{configs[0].Place() + " holds no registry yet"}, log.warnings...), ". "))
 		}
 		return use(log)
 	}
@@ -167,7 +167,7 @@ func ReadNodes(configs []*config.Config, use func(*StoredLog) error) error {
 	var furthest []uint64 // term and index
 	var found StoredLog
 	for _, c := range configs {
-		boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
+		boot, audit, err := raftlog.Read(nodeenv.LogOptions(c, c.DataDir))
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}

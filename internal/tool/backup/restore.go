@@ -24,7 +24,7 @@ import (
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // Restore puts a backup in place. above is a fence that is known to have been given; 0: none.
@@ -62,7 +62,7 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *Fi
 	return WithStore(ctx, c, func(s Store) error {
 		next, err := RestoreStore(ctx, s, c, b, above)
 		if err == nil {
-			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", nodeconfig.Place(c), next)
+			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", c.Place(), next)
 		}
 		return err
 	})
@@ -86,7 +86,7 @@ func RestoreStore(ctx context.Context, s Store, c *config.Config, b *File, above
 		meanwhile, unfinished = oldlayout.Importing, oldlayout.IsImporting(before.GetClosed())
 	}
 	if before != nil && !unfinished {
-		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", nodeconfig.Place(c))
+		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", c.Place())
 	}
 	if err := b.begin(); err != nil {
 		return 0, err
@@ -158,7 +158,7 @@ func restoreNode(ctx context.Context, c *config.Config, b *File, to, above uint6
 	if err := os.RemoveAll(staged); err != nil {
 		return err
 	}
-	l, _, err := raftlog.Open(nodeconfig.LogOptions(c, staged))
+	l, _, err := raftlog.Open(nodeenv.LogOptions(c, staged))
 	if err != nil {
 		return err
 	}

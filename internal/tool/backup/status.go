@@ -10,14 +10,13 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // Status prints the nodes and leaders as of the registry's last write, without contacting a node.
 func Status(ctx context.Context, out io.Writer, configs []*config.Config) error {
 	return readRegistry(ctx, configs, func(log *StoredLog) error {
 		log.warn(out)
-		return showPicture(out, nodeconfig.Place(configs[0]), log.Registry)
+		return showPicture(out, configs[0].Place(), log.Registry)
 	})
 }
 

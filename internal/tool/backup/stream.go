@@ -9,12 +9,11 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // SaveTo is like [Save], but writes the backup to a stream. After an error, what was written cannot be restored.
 func SaveTo(ctx context.Context, out io.Writer, configs []*config.Config, stream io.Writer) error {
-	return readRegistry(ctx, configs, func(log *StoredLog) error { return writeTo(ctx, out, log, nodeconfig.Place(configs[0]), stream) })
+	return readRegistry(ctx, configs, func(log *StoredLog) error { return writeTo(ctx, out, log, configs[0].Place(), stream) })
 }
 
 func writeTo(ctx context.Context, out io.Writer, log *StoredLog, place string, stream io.Writer) error {

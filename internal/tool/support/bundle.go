@@ -15,8 +15,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/omnirelay/leadership/internal/node/redact"
 )
 
 const (
@@ -117,7 +115,7 @@ func (b *Bundle) Write(out io.Writer) error {
 	for _, name := range slices.Sorted(maps.Keys(b.files)) {
 		content := b.files[name]
 		if strings.HasSuffix(name, ".txt") {
-			content = credentialsInURL.ReplaceAll(content, []byte("://"+redact.Hidden+"@"))
+			content = credentialsInURL.ReplaceAll(content, []byte("://REDACTED@"))
 		}
 		header := &tar.Header{Name: topDirectory + name, Mode: 0o600, Size: int64(len(content)), ModTime: now}
 		if err := archive.WriteHeader(header); err != nil {

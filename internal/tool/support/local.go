@@ -14,7 +14,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/internal/node/redact"
 )
 
 const (
@@ -44,7 +43,7 @@ func (l Local) AddNode(ctx context.Context, b *Bundle, path string) {
 		return
 	}
 	directory := b.directory("local", c.NodeID)
-	b.AddJSON(directory+"settings.json", redact.Settings(c))
+	b.AddJSON(directory+"settings.json", c.Redacted())
 	add := func(name string, read func() ([]byte, error)) {
 		if content, err := within(ctx, read); content != nil || err != nil {
 			b.Add(directory+name, content, err)

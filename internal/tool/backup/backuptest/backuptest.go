@@ -24,7 +24,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 const benchCluster = "bench"
@@ -177,7 +177,7 @@ func (h *History) WriteRaft(t testing.TB, configs []*config.Config) {
 		if i == 0 {
 			lacking = 3
 		}
-		log, _, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
+		log, _, err := raftlog.Open(nodeenv.LogOptions(c, c.DataDir))
 		if err != nil {
 			t.Fatal(err)
 		}

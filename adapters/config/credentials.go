@@ -1,25 +1,21 @@
-package nodeconfig
+package config
 
 import (
 	"crypto/tls"
 	"fmt"
-	"log/slog"
-	"slices"
 
-	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/watched"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
-// Secrets are the credentials for an external store.
-type Secrets struct {
+// Credentials are what a node shows to an external store.
+type Credentials struct {
 	Password  string
 	AccessKey string
 	TLS       *tls.Config
 }
 
-// StoreSecrets reads the files that the settings of the chosen store name. An error begins with the setting.
-func StoreSecrets(r *config.Registry) (by Secrets, err error) {
+// Credentials reads the files that the settings of the chosen store name. An error begins with the setting.
+func (r *Registry) Credentials() (by Credentials, err error) {
 	key, file, files := r.Secrets()
 	if by.Password, err = readSecret(file, ""); err != nil {
 		return by, fmt.Errorf("%s.%s: %w; put the secret on the file's first line", r.Store, key, err)
@@ -33,13 +29,6 @@ func StoreSecrets(r *config.Registry) (by Secrets, err error) {
 	return by, nil
 }
 
-// WatchStoreSecrets is like [StoreSecrets], but reads the files again whenever one of them changes.
-func WatchStoreSecrets(r *config.Registry, logger *slog.Logger) (*watched.Files[Secrets], error) {
-	_, password, t := r.Secrets()
-	paths := slices.DeleteFunc([]string{password, r.S3.AccessKeyFile, t.CA, t.Cert, t.Key}, func(path string) bool { return path == "" })
-	return watched.Open("the store's credentials", logger, func() (Secrets, error) { return StoreSecrets(r) }, paths...)
-}
-
 // readSecret returns the first line of a file, or fallback if path is empty.
 func readSecret(path, fallback string) (string, error) {
 	if path == "" {
@@ -49,8 +38,8 @@ func readSecret(path, fallback string) (string, error) {
 }
 
 // storeTLS returns the CAs that verify the server and the client certificate, or nil if neither is configured.
-func storeTLS(t config.TLS) (*tls.Config, error) {
-	if t == (config.TLS{}) {
+func storeTLS(t TLS) (*tls.Config, error) {
+	if t == (TLS{}) {
 		return nil, nil
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
