@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -182,6 +183,8 @@ func (v *Verdict) judgeAnswer(view View, explained bool) (state string) {
 	case view.damaged():
 		v.addf(NodeNotReady, view.Name, "check its disk; see docs/runbooks/node-damaged.md", "%s cannot vote: %s", view.Name, view.Status.GetStale())
 		return "damaged"
+	case strings.Contains(view.Status.GetStale(), "must be raised"):
+		v.addf(NodeNotReady, view.Name, "see docs/operate/upgrades.md", "%s does not serve yet: %s", view.Name, view.Status.GetStale())
 	case !view.blamesStore() && (!explained || !view.lacksRegistrar()):
 		v.addf(NodeNotReady, view.Name, "check its log and its connections to the other nodes", "%s may be stale: %s", view.Name, view.Status.GetStale())
 	}

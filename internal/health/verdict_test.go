@@ -52,6 +52,8 @@ func TestTheVerdictNamesTheCause(t *testing.T) {
 		"a lost majority":                                                   {"abc", answers{raft("a", lonely, "yyy")}, "unavailable: stale no answer no answer", "only 1 of 3 nodes answer", nil},
 		"no node answers":                                                   {"abc", nil, "unavailable: no answer no answer no answer", "no node answers", nil},
 		"a cluster that is still forming":                                   {"a", answers{{Node: "a", Store: "raft", Stale: "waiting for b"}}, "unavailable: stale", "waiting for b", []string{"majority"}},
+		"a new node beside old ones": {"abc", answers{raft("a", "the registry is at protocol 9, and must be raised to 10", "yyy"), raft("b", "", "yyy"), raft("c", "", "yyy")},
+			"degraded: stale healthy healthy", "a does not serve yet: the registry is at protocol 9", []string{"connections"}},
 		"two damaged nodes": {"abc", answers{raft("a", lonely, "???"), raft("b", damaged, "???"), raft("c", damaged, "???")},
 			"unavailable: stale damaged damaged", "damaged on b and c, so only 1 of 3 nodes can vote", []string{"reach each other", "connections"}},
 		"one node is damaged and one is down": {"abc", answers{raft("a", lonely, "???"), raft("b", damaged, "???")},

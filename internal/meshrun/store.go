@@ -28,8 +28,8 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 		limited, cancel = context.WithTimeout(ctx, r.limit())
 		defer cancel()
 	}
-	contact := overtime.NewContact()
-	opening, cancel := contact.Extend(overtime.With(ctx, contact), limited, r.began.Add(r.limit()+overtime.ConnectLimit))
+	o.Contact = overtime.NewContact()
+	opening, cancel := o.Contact.Extend(ctx, limited, r.began.Add(r.limit()+overtime.ConnectLimit))
 	defer cancel()
 	c, err := r.awaitStore(opening, func(ctx context.Context) (*direct.Copy, error) { return start(ctx, o) })
 	switch {

@@ -139,9 +139,12 @@ func TestACopyRaisesTheRegistryOnlyAfterAnOldCopyHasStopped(t *testing.T) {
 				f.Set(memstore.Up)
 			})
 			clock := datedClock{Offset: wallclock.Offset(ahead)}
-			_, err := f.startOn(link, direct.Options{Member: client.Options{Clock: clock}, Logger: slog.New(slog.NewTextHandler(logged, nil))})
+			var told string
+			_, err := f.startOn(link, direct.Options{
+				Member: client.Options{Clock: clock}, Logger: slog.New(slog.NewTextHandler(logged, nil)), OnRaiseWait: func(reason string) { told = reason },
+			})
 			const name = "billing/pod-1 (release 0.8.0). Stop every copy"
-			if err == nil || !strings.Contains(err.Error(), name) || strings.Count(logged.String(), name) != 1 {
+			if err == nil || !strings.Contains(err.Error(), name) || strings.Count(logged.String(), name) != 1 || !strings.Contains(told, name) {
 				f.Fatalf("the start returned %v, and logged %s", err, logged)
 			}
 			if n := link.writes.Load(); n != 0 || old.halted.Load() || old.leader().Fence != old.token.Fence {

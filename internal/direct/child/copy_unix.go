@@ -51,7 +51,7 @@ func startCopy(s starter, ttl time.Duration, logger *slog.Logger) *servedCopy {
 	c.trouble.Store(unavailable(s.String() + " has not answered yet"))
 	go func() {
 		defer close(c.started)
-		if c.copy = c.open(overtime.With(ctx, c.contact), s, ttl); c.copy != nil {
+		if c.copy = c.open(ctx, s, ttl); c.copy != nil {
 			c.api, c.handler = serveAPI(c.copy, ttl)
 			c.handler = c.afterOldLeases(c.copy.NewSettlement(ctx), c.handler)
 		}
@@ -66,7 +66,10 @@ func unavailable(why string) *core.Error {
 // open returns nil if the settings are wrong, or ctx has ended.
 func (c *servedCopy) open(ctx context.Context, s starter, ttl time.Duration) *direct.Copy {
 	for {
-		opened, err := s.Start(ctx, direct.Options{Member: client.Options{TTL: ttl, Logger: c.logger, Witness: client.NoWitness}})
+		opened, err := s.Start(ctx, direct.Options{
+			Member: client.Options{TTL: ttl, Logger: c.logger, Witness: client.NoWitness}, Contact: c.contact,
+			OnRaiseWait: func(reason string) { c.trouble.Store(unavailable(reason)) },
+		})
 		if err == nil {
 			return opened
 		}
