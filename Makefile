@@ -174,7 +174,7 @@ chaos: ## Run the long versions of the store and cluster tests, and power failur
 	LEADERSHIP_CHAOS=1 go test -tags setup,chaos -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
 
 .PHONY: scorecard
-scorecard: ## Compare the placement of shards with releases 0.6 to 0.9; see tests/placement/README.md
+scorecard: ## Score the placement of shards, beside a saved baseline; see tests/placement/README.md
 	ci/scorecard
 
 .PHONY: bench bench-quick

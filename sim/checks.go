@@ -35,6 +35,7 @@ type checks struct {
 	silence  silence
 	renewals leaseRenewals
 	versions versions
+	raises   raises
 	ahead    writeAhead
 	causes   lossCauses
 	overdue  map[deadline]int64 // since when the registrar's wall clock is past each
@@ -83,7 +84,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 		holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
-	c.renewals, c.vacant = newLeaseRenewals(), vacancies{}
+	c.renewals, c.vacant, c.raises.newTerms = newLeaseRenewals(), vacancies{}, map[uint64]bool{}
 	w.probe(probeRuns)
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)

@@ -20,7 +20,9 @@ func (w *World) turned(r *replica) {
 		w.backupOf(r)
 	}
 	r.checkEvidenceHeeded()
+	w.checkUnserved(r)
 	w.nemesis.disturbBootstrap(r)
+	w.workload.disturbFirstStart(r)
 	if r.status.IsRegistrar && (!had.IsRegistrar || had.RaftTerm != r.status.RaftTerm) {
 		w.tookOver(r)
 	}

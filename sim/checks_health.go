@@ -78,6 +78,7 @@ func (w *World) measure() {
 		w.measureMajority(&h.majorities[i])
 	}
 	w.measureTerm()
+	w.measureRaise()
 }
 
 func majoritiesOf(replicas, members int) []majority {
@@ -125,7 +126,7 @@ func setOf(nodes []core.NodeID) (set uint) {
 }
 
 func (w *World) measureMajority(m *majority) {
-	m.since = since(m.since, w.Now, w.majorityHealthy(m.set))
+	m.since = since(m.since, w.Now, !w.awaitsRaise() && w.untouched(m.set))
 	for i, reach := range w.health.reach {
 		m.members[i] = since(m.members[i], w.Now, m.since != never && m.set&^reach == 0)
 	}
@@ -142,7 +143,8 @@ func since(had, now int64, holds bool) int64 {
 	return had
 }
 
-func (w *World) majorityHealthy(set uint) bool {
+// untouched reports whether a set of replicas, and the links between them, are free of faults.
+func (w *World) untouched(set uint) bool {
 	if w.countDisks(func(d *disk) bool { return d.damage != nil }) > 0 { // the repair forces a new term
 		return false
 	}

@@ -94,7 +94,7 @@ var mustHit = []expectedProbes{
 		"lease ACTION_STORE", "lease ACTION_TAKE", "lease ACTION_RENEW", "lease ACTION_RELEASE", "lease ACTION_DELETE", "lease ACTION_WAIT",
 		"renewal read after a lost reply", "expiry overtaken by a renewal",
 		"idle scope removed", "effect below a guard's floor", "invalid command", "node rolled back", "node too old", "renewal in a stream",
-		"restore", "a node lags alone",
+		"restore", "a node lags alone", "registry raised", "raised without an old node", "first start disturbed", "first start rolled back",
 	}},
 	{runs: 5_000, names: []string{
 		"ASSIGNED", "unassigned", "STEPPED_DOWN assign", "operator refused stale-token", "zone drained", "process drained",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
@@ -16,6 +17,10 @@ const restedAfter = 2 * sec
 
 // checkOfferedLimit checks the limit that a registrar has given an entry. It is at most a batch, and a whole one after a rest.
 func (w *World) checkOfferedLimit(step *transition.Step, proposedAt int64) {
+	if step.Before.RulesVersion < registry.OldestServed {
+		w.checks.shadow.vacatedAt = w.Now
+		return
+	}
 	s, batch := &w.checks.shadow, w.scenario.Limits.Batch
 	rested := w.checks.sla != nil && w.health.term.replica != 0 && proposedAt > max(s.vacatedAt, w.health.troubled)+int64(restedAfter)
 	asks := slices.ContainsFunc(step.Outcome.Commands, func(c *logpb.Command) bool {

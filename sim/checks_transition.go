@@ -58,11 +58,14 @@ func (w *World) followEntry(e *raftpb.Entry) {
 	for _, sc := range transition.Orphans(step.After) {
 		w.checks.linearizable.Orphaned(proposedAt, sc.Spec.Id, sc.Fence)
 	}
+	if step.Before.ClusterId != "" && step.Before.RulesVersion < registry.OldestServed {
+		w.checkOutdatedEntry(e.GetTerm(), entry)
+	}
 	w.checkOfferedLimit(&step, proposedAt)
 	w.checkRenewals(out, proposedAt)
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
-	if s.index%queryEvery == 0 || len(step.After.EndedSessions) > 0 {
+	if s.registry.Served() && (s.index%queryEvery == 0 || len(step.After.EndedSessions) > 0) {
 		step.CheckQueries(s.registry)
 	}
 	for _, k := range out.Keeper {

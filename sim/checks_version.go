@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // versions holds what the checks of [check.VersionGateProperty] know.
@@ -27,6 +28,9 @@ func (r *replica) noteActivation(data []byte) {
 		v, g := c.GetActivateVersion().GetVersion(), r.core.Registry()
 		if v > max(w.checks.versions.proposed, registry.ProtocolVersion, g.Version(), w.checks.reference.version) {
 			w.checks.failf(check.VersionGateProperty, "", "%s writes the activation of protocol %d, which not every voter has announced", r.Name, v)
+		}
+		if v == registry.OldestServed && w.checks.versions.proposed == transition.OldProtocol {
+			w.checkRaise(r)
 		}
 		w.checks.versions.proposed = max(w.checks.versions.proposed, v)
 		return false

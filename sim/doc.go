@@ -44,7 +44,8 @@
 //
 // # What the default sweep leaves out
 //
-//   - Upgraded nodes are today's code with a higher protocol version.
+//   - Other releases are today's code with another protocol version, and none is older than protocol 9. Its entries get no checks
+//     of package transition, and liveness is not checked while a node awaits the raise.
 //   - Disks are not damaged, wiped or rolled back in a seed that changes its nodes. A rollback that loses votes is not mixed
 //     with other disk faults, and no majority is rolled back.
 //   - A node may learn at once that its link is cut. Only scripts and simrun sla keep a vanished host silent, and sla omits

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corereplica "github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // maxInbox is how many inputs wait for a process. More are lost, as with a full socket
@@ -36,12 +38,14 @@ type replica struct {
 	inbox []log.Input
 	conns map[core.ConnID]*conn
 
-	version    uint32 // the newest protocol that it understands
-	evidence   diskEvidence
-	keepalives keepalives
-	unanswered unanswered
-	asked      []uint64  // tags of the local callers whose requests the turn took
-	turnAt     core.Time // the first reading of the clock in the turn; 0: none yet
+	version      uint32 // the newest protocol that it understands
+	installation installation
+	wasOutdated  bool // after its latest turn; see [replica.outdated]
+	evidence     diskEvidence
+	keepalives   keepalives
+	unanswered   unanswered
+	asked        []uint64  // tags of the local callers whose requests the turn took
+	turnAt       core.Time // the first reading of the clock in the turn; 0: none yet
 
 	observed uint64 // the latest revision of this incarnation that the checkers have seen
 	status   corereplica.Status
@@ -57,7 +61,7 @@ type replica struct {
 func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
 	r := &replica{w: w, id: id, at: endpoint(id - 1)}
 	r.process = w.NewProcess("replica-"+string(rune('0'+id)), rng, w.newClock(rng))
-	r.version = registry.ProtocolVersion
+	r.version = cmp.Or(uint32(w.scenario.FirstProtocol), registry.ProtocolVersion)
 	r.wall = rng.Int64N(int64(time.Hour))
 	r.disk = &disk{w: w, process: &r.process, replica: id, rng: rng, syncMin: w.scenario.SyncMin.D(), syncMax: w.scenario.SyncMax.D()}
 	r.OnEnd = r.down
@@ -66,13 +70,13 @@ func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
 
 // boot starts the next incarnation from what the disk holds.
 func (r *replica) boot() {
-	if r.Up || r.gone {
+	if r.Up || r.gone || r.installation.stopped {
 		return
 	}
 	r.inbox, r.conns, r.observed = nil, map[core.ConnID]*conn{}, 0
 	r.client.restart()
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}
-	r.StallOneIn = 0
+	r.StallOneIn, r.wasOutdated = 0, false
 	r.unanswered, r.asked = unanswered{}, nil
 	r.evidence, r.keepalives = r.newDiskEvidence(), keepalives{arrived: map[core.Ack]int64{}}
 	r.w.checks.booted(r.w.Now, r)
@@ -167,6 +171,9 @@ func (r *replica) receive(in log.Input) {
 	if !r.Up || len(r.inbox) >= maxInbox {
 		return
 	}
+	if r.old() {
+		transition.ReadAsOldProgram(&in)
+	}
 	r.noteArrival(&in)
 	r.inbox = append(r.inbox, in)
 	r.wakeFor(&in)
@@ -251,6 +258,7 @@ func (r *replica) checkpoint(c *log.Checkpoint) {
 
 func (r *replica) sendMessage(m *log.Message) {
 	r.checkSent(m)
+	r.checkNotForwarded(m)
 	r.checkPromised(m)
 	r.checkEvidenceSent(m)
 	r.noteActivations(m.Raft.GetEntries())

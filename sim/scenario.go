@@ -20,7 +20,7 @@ type Scenario struct {
 	Spares int
 	// Electors is how many Kubernetes leader electors compete for Leases, three for each.
 	Electors int
-	// FirstProtocol is the protocol version with which all nodes start; 0: the newest.
+	// FirstProtocol is the protocol version with which all nodes start; 0: this release's. With 9 they are old programs.
 	FirstProtocol int
 
 	// Duration is the simulated length. Its last part, Quiet, has no faults, so that

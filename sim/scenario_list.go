@@ -38,7 +38,7 @@ func Scenarios() []Scenario {
 		contestedElections(), lateDecisions(), lateExpiries(), lostCancels(), deposedRegistrar(), stalledReceipts(),
 		stuckHolders(), evictions(), greedyMember(), noGossip(), gossipLies(), nodeChurn(), lostDisks(), storeFaults(), storeRestarts(), storeFailOvers(), storeQuickFailOvers(), storeLostWrites(),
 		storeDamages(),
-		damagedDisks(), rolledBackDisks(), restores(), newClusters(),
+		damagedDisks(), rolledBackDisks(), restores(), newClusters(), firstStarts(),
 		pendingRequests(), distantReplicas(), jobs(), witnessedExits(), coordinators(), assignedTasks(), parkedScopes(), shardedService(), flappingZones(), lateRequests(),
 		fullWorkers(), restartingWorkers(), fewWorkers(), absentWorkers(), badReleases(), slowWorkers(), failingLoads(), upgradedWorkers(),
 		manyShards(), starvedNodes(),

@@ -106,6 +106,7 @@ func faultFeatures() []feature {
 			m.some(40, fault("store-blackout", 20*sec, 0, sec), fault("store-wiped-mark", 20*sec, 0, 0))
 		}},
 		{name: "store loses data", percent: 10, only: LogCAS, apply: func(m *mix) { m.always(fault(damageFault, 3*sec, ms, 2*sec)) }},
+		{name: "old release", percent: 15, unless: []string{"upgrades"}, apply: mixOldRelease},
 		{name: "pace", percent: 100, apply: mixPace},
 		{name: "slow nodes", percent: 12, apply: mixSlowNodes},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // Limits of what a scenario may request.
@@ -71,9 +72,8 @@ func (s *Scenario) validateSizes(v *validator) {
 	v.count("electors", s.Electors, 0, maxElectors)
 	v.count("scopeQuota", s.ScopeQuota, 0, core.MaxScopes)
 	v.count("guardMarks", s.GuardMarks, 0, core.MaxGuardScopes)
-	if s.FirstProtocol != 0 {
-		v.count("firstProtocol", s.FirstProtocol, int(registry.ProtocolVersion), int(registry.ProtocolVersion))
-	}
+	v.require(s.FirstProtocol == 0 || s.FirstProtocol >= int(transition.OldProtocol) && s.FirstProtocol <= int(registry.ProtocolVersion), "firstProtocol",
+		"protocol %d is not simulated; use %d to start with nodes of an old release, or leave the field out", s.FirstProtocol, transition.OldProtocol)
 	v.count("members", s.Members, 1, maxMembers)
 	v.count("scopes", s.Scopes, 1, maxScopes)
 	v.count("twins", s.Twins, 0, max(s.Members-1, 0))

@@ -31,6 +31,7 @@ type workload struct {
 	nodeRequests []*logpb.Command // all that add, replace or remove a node
 	retirements  map[string]int   // by scope
 	orphaning    map[uint64]bool  // the sessions that meetQueue has seen
+	firstStart   firstStart
 }
 
 // request is one command of an operator, however often it is sent.
@@ -62,6 +63,7 @@ func newWorkload(w *World, rng *rand.Rand) *workload {
 
 func (l *workload) begin() {
 	l.declareAll()
+	l.beginFirstStart()
 	l.operate()
 }
 

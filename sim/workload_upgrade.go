@@ -18,6 +18,10 @@ func (l *workload) changeVersion() {
 	if w.checks.reference.clusterID == "" { // a new cluster activates the rules of its first registrar at once
 		return
 	}
+	if w.awaitsRaise() || slices.ContainsFunc(w.replicas, (*replica).old) {
+		l.replaceOld()
+		return
+	}
 	nodes := w.running()
 	r := slices.MinFunc(nodes, func(a, b *replica) int { return int(a.version) - int(b.version) })
 	version := transition.NextProtocol
@@ -30,6 +34,11 @@ func (l *workload) changeVersion() {
 	if version < r.version {
 		w.probe("node rolled back")
 	}
+	l.restartWith(r, version)
+}
+
+func (l *workload) restartWith(r *replica, version uint32) {
+	w := l.w
 	w.tracef(r.Name, "is restarted with protocol %d instead of %d", version, r.version)
 	r.version = version
 	r.Kill()
@@ -41,6 +50,6 @@ func (l *workload) changeVersion() {
 func (l *workload) upgradeHalted(r *replica) {
 	l.w.probe("node too old")
 	if l.w.nemesis.over || l.rng.IntN(2) == 0 {
-		r.version = transition.NextProtocol
+		r.version = l.w.checks.versions.proposed
 	}
 }

@@ -101,6 +101,12 @@ const (
 	HeededHintProperty Property = "HeededHint"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
 	VersionGateProperty Property = "VersionGate"
+	// ConsideredRaiseProperty is broken when a registry is raised to the oldest served protocol while an old program is alive and heard.
+	ConsideredRaiseProperty Property = "ConsideredRaise"
+	// UnservedOutdatedProperty is broken when this release serves a registry below that protocol.
+	UnservedOutdatedProperty Property = "UnservedOutdated"
+	// TimelyRaiseProperty is broken when such a registry is not raised although every old program has stopped.
+	TimelyRaiseProperty Property = "TimelyRaise"
 	// RestorableProperty is broken when a backup differs from the registry, or a restore loses what it must keep.
 	RestorableProperty Property = "Restorable"
 	// NoStaleAssignmentProperty is broken when the call of a coordinator that no longer leads its scope changes anything.
@@ -175,7 +181,7 @@ const (
 // rather than that something never happens.
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
-		p == TimelyRequestProperty || p == CatchUpProperty || p == HeededHintProperty || p == RecoveryProperty ||
+		p == TimelyRequestProperty || p == TimelyRaiseProperty || p == CatchUpProperty || p == HeededHintProperty || p == RecoveryProperty ||
 		p == MetAssignmentProperty || p == MetPlacementProperty || p == VacancyDeadlineProperty || p == SpreadSetsProperty || p == QueueDeadlineProperty ||
 		p == TimelyRepairProperty
 }

@@ -31,6 +31,7 @@ type observed struct {
 
 	hurtTo    int64 // the end of its latest fault
 	excusedTo int64 // the same, without the faults that a session must survive
+	waitedTo  int64 // until then it could only wait for the raise of an outdated registry
 	overlapTo int64 // until then it may hold a lease for which a jump did not have to wait
 }
 

@@ -33,8 +33,13 @@ func (w *World) notePause(c *appCopy, d time.Duration) {
 // calm is how long neither the store nor any copy has had a fault.
 func (w *World) calm() time.Duration { return w.since(w.progress.anyHurtTo) }
 
-// healthy is how long a copy has been running without a fault of its own or of the store.
+// healthy is how long a copy has been able to work.
 func (w *World) healthy(c *appCopy) time.Duration {
+	return min(w.unharmed(c), w.since(c.seen.waitedTo))
+}
+
+// unharmed is how long a copy has been running without a fault of its own or of the store.
+func (w *World) unharmed(c *appCopy) time.Duration {
 	return w.since(max(c.seen.startedAt, c.seen.hurtTo, w.progress.storeHurtTo))
 }
 

@@ -138,11 +138,16 @@ func (w *World) follow(v *server, stored *store.Entry) {
 	}
 }
 
-// checkProtocol checks that only an operator changes the protocol, even if the store has lost the whole registry.
+// checkProtocol checks that only an operator changes the protocol beyond the oldest served one, even if the store has lost the whole registry.
 func (w *World) checkProtocol(e *entry, p proposal, out *registry.Outcome) {
 	want := registry.ProtocolVersion
 	if had := cmp.Or(e.parent, p.knew); had != nil {
 		want = had.state.ActiveVersion
+	}
+	if p.by.old() {
+		want = transition.OldProtocol
+	} else if want = max(want, registry.OldestServed); e.parent.outdated() {
+		w.checkRaise(e, p.by)
 	}
 	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.Actor == upgrader }) {
 		w.probe("upgraded")

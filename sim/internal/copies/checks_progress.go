@@ -53,6 +53,7 @@ func (w *World) owe(d debt, able, limit time.Duration) {
 // sample checks the liveness properties, now and at every later sample.
 func (w *World) sample() {
 	w.options.Workload.Follow(nil) // another server may have become the primary
+	w.awaitRaise()
 	switch v := w.primary; {
 	case v.head.Lead.GetClosed() != "":
 		w.hurtAll(w.Now + int64(sampleEvery))
@@ -178,7 +179,7 @@ func (w *World) checkMoves() {
 
 // checkSessionLoss checks that a member loses its session only after a fault.
 func (w *World) checkSessionLoss(c *appCopy, change *lease.MemberChange) {
-	if quiet := w.since(max(c.seen.excusedTo, w.progress.storeHurtTo)); !c.leaving && !c.app.Deaf() && quiet > c.ttl+slack {
+	if quiet := w.since(max(c.seen.excusedTo, c.seen.waitedTo, w.progress.storeHurtTo)); !c.leaving && !c.app.Deaf() && quiet > c.ttl+slack {
 		w.failf(check.KeptSessionProperty, "", "%s lost session %d (%s), %v after its last fault", c.Name, change.Session, change.Reason, quiet)
 	}
 }

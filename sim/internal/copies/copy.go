@@ -85,7 +85,9 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 		skew: pick(rng, 0, w.mix.skew, between(rng, 0, w.mix.skew)), client: &store.Client{Cluster: store.DirectCluster},
 		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
 	}
-	if chance(rng, w.mix.newer) {
+	if w.mix.old {
+		c.version = transition.OldProtocol
+	} else if chance(rng, w.mix.newer) {
 		c.version = transition.NextProtocol
 	}
 	if r != tool {
@@ -119,11 +121,14 @@ func (c *appCopy) run(begin func(*appCopy)) {
 		err := drive.Turn()
 		if err != nil && c.seen.fetched.state.ActiveVersion > c.version {
 			c.w.probe("old copy refused")
-			c.w.mix.newer = 100
+			if !c.old() {
+				c.w.mix.newer = 100
+			}
 			c.w.After(0, c.w.rescale)
 			return
 		}
 		must(err)
+		c.w.checkUnserved(c)
 		c.w.checkAgreement(c)
 		c.deliver()
 		c.runApplication()
@@ -205,6 +210,9 @@ func (c *appCopy) Drain() []log.Input {
 	inputs := c.inbox[:n:n]
 	c.inbox = c.inbox[n:]
 	for i := range inputs {
+		if c.old() {
+			transition.ReadAsOldProgram(&inputs[i])
+		}
 		c.w.noteReply(c, inputs[i].Store)
 		if r := inputs[i].Store; r != nil && c.taker != nil {
 			c.taker.identity = cmp.Or(r.Identity, c.taker.identity)

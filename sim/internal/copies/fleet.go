@@ -96,6 +96,9 @@ const upgrader = "upgrader"
 
 // upgrade first makes new copies run the next release, and then raises the protocol, which stops the old ones.
 func (w *World) upgrade() {
+	if w.mix.old || w.primary.end.outdated() {
+		return
+	}
 	if w.mix.newer < 100 {
 		w.mix.newer = pick(w.rng, 100, 100, 50)
 		return

@@ -12,6 +12,7 @@ type mix struct {
 	snapshotEntries uint64
 	latency         time.Duration // the longest one-way delay to a healthy store
 	skew            time.Duration // the most by which two wall clocks differ
+	old             bool          // the copies that start now are old programs
 	// Percentages:
 	notified  int // of the notifications, which arrive
 	cutShort  int // of the looks
@@ -71,9 +72,10 @@ func (w *World) draw() {
 		snapshotEntries: pick[uint64](rng, 4, 16, 16, 256), latency: pick(rng, 300*time.Microsecond, ms, 4*ms),
 		skew:     pick(rng, 0, 0, 20*ms, 20*ms, ttls[0]/2, ttls[0]/2, ttls[0]/2, 10*time.Minute),
 		notified: pick(rng, 0, 70, 100, 100), cutShort: pick(rng, 0, 0, 30), newer: pick(rng, 0, 50, 100), witnessed: pick(rng, 0, 50, 100),
-		sharing: pick(rng, 0, 80, 100),
+		old: pick(rng, false, false, false, true), sharing: pick(rng, 0, 80, 100),
 	}
 	w.drawQueues()
+	w.drawFirstStart()
 	w.tracef("the seed draws %d services, TTLs %v, latency %v, wall skew %v, %d%% of notifications and a snapshot every %d entries",
 		w.mix.services, ttls, w.mix.latency, w.mix.skew, w.mix.notified, w.mix.snapshotEntries)
 	for _, f := range features() {

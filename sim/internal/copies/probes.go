@@ -34,6 +34,7 @@ func Missing(probes map[string]int) []string {
 		"entries lost", "jump lost", "jump on the same server", "jump over tokens that nobody remembers", "closed log read",
 		"leases overlap outside the assumptions", "assignment followed", "deaf leader evicted",
 		"session resumed", "session forfeited", "suspended session expired", "hint written", "upgraded", "old copy refused", probeStewardKilled,
+		probeRaised, probeRaiseWaits, probeRaiseStruck, probeRaisedBeside,
 		// The workload counts these.
 		"job completed", "job skipped", "STEPPED_DOWN transfer", "STEPPED_DOWN drain", "STEPPED_DOWN rebalance", "STEPPED_DOWN resigned",
 		"eviction", "zone drained", "elected as zone", "elected as spread", "invalid command",

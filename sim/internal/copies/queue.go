@@ -26,7 +26,7 @@ func (w *World) drawQueues() {
 		return
 	}
 	m := &w.mix
-	m.services, m.ttls, m.notified, m.witnessed = 4, []time.Duration{6 * sec}, 100, 100
+	m.services, m.ttls, m.notified, m.witnessed, m.old = 4, []time.Duration{6 * sec}, 100, 100, false
 	w.every(4*sec, w.killCopy)
 }
 
@@ -35,7 +35,7 @@ func (w *World) followQueue(e *entry, content *logpb.Entry, out *registry.Outcom
 	limit, batch := int(content.GetMaxShards()), cmp.Or(w.options.Batch, core.MaxShardBatch)
 	// A jump has no limit, nor has the repetition of a resignation that was lost before it.
 	recovers := e.jump == e || len(out.Commands) == 1 && e.parent.session(core.SessionID(out.Commands[0].GetResign().GetSession())).GetSuspendedAt() != 0
-	if !recovers && limit != batch {
+	if !recovers && !e.parent.outdated() && limit != batch {
 		w.failf(check.PacedShardsProperty, "", "entry %d is limited to %d shards, and not to one batch of %d", e.Index, limit, batch)
 	}
 	if lists.Count(out.Commands, func(c *logpb.Command) bool { return c.GetElect() != nil }) > 0 {

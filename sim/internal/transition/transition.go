@@ -16,10 +16,6 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
-// NextProtocol is the simulated protocol version after this build's. It has no rule of its own, which is enough to test how a
-// version is announced, activated and refused.
-const NextProtocol = registry.ProtocolVersion + 1
-
 // Fail reports a broken promise. The scope may be empty.
 type Fail func(p check.Property, scope, format string, args ...any)
 
@@ -42,7 +38,7 @@ type Step struct {
 
 // Check checks the step. The rules of protocols that are only replayed are left to the recorded logs.
 func (s *Step) Check() {
-	if s.Before.RulesVersion < registry.ProtocolVersion {
+	if s.Before.RulesVersion < registry.OldestServed {
 		s.checkVersions()
 		return
 	}
