@@ -47,6 +47,12 @@ type Job struct {
 	OverdueAfter time.Duration
 	// FailAtLimit returns a refusal at a limit on sessions. Without it the call waits for room, even with [Scope.NoWait].
 	FailAtLimit bool
+	// CalledAt selects the period instead of the time of the call. Set it to the start of a program that a timer has started, so that
+	// a slow start does not move the run into the next period. It has no effect on a named key.
+	CalledAt time.Time
+	// ExpectedWait is how long the caller is going to wait for the run, if [Client.WaitAtMost] limits that instead of a deadline of
+	// the context. In direct mode, a caller that will not wait long gets a short lease. It does not end the call.
+	ExpectedWait time.Duration
 }
 
 func (j Job) check() error {
@@ -57,6 +63,8 @@ func (j Job) check() error {
 		return fmt.Errorf("attempts: %d is out of range; use a limit from 1 to %d", j.Attempts, math.MaxInt32)
 	case j.MaxRunTime < 0:
 		return fmt.Errorf("the longest run time is %v; use a positive duration, or 0 for no limit", j.MaxRunTime)
+	case j.ExpectedWait < 0:
+		return fmt.Errorf("the expected wait is %v; use a positive duration, or 0 for no limit", j.ExpectedWait)
 	case j.OverdueAfter != 0 && j.OverdueAfter < core.MinJobPeriod:
 		return core.CheckJobPeriod("overdueAfter", j.OverdueAfter)
 	case j.Key != "" && j.Period != Period{}:

@@ -16,7 +16,7 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 	r := j.client.newRun(ctx, nil)
 	defer r.cancel(nil)
 	r.job, r.f = j, func(ctx context.Context, t Token) error {
-		if j.lock {
+		if j.Scope.AsLock {
 			return j.work(ctx, r, t, 0)
 		}
 		begun, err := j.begin(ctx, r, t)

@@ -7,13 +7,6 @@ import (
 	"github.com/omnirelay/leadership/internal/base/overtime"
 )
 
-// The end of a context cancels a call. The timeout of omnirelay run ends only its wait, and needs the following.
-func init() {
-	overtime.OfClient = func(c any) *overtime.Contact { return c.(*Client).registryContact() }
-	overtime.EndWait = func(c any, scope string) bool { return c.(*Client).endWait(scope) }
-	overtime.HasWon = func(c any, scope string) bool { return c.(*Client).hasWon(scope) }
-}
-
 func (c *Client) registryContact() *overtime.Contact {
 	if c.o.Copy != nil {
 		return c.o.Copy.Contact()
@@ -39,7 +32,7 @@ func (j *jobCall) markEarly() (unmark func()) {
 	}
 }
 
-// hasWon implements [overtime.HasWon].
+// hasWon reports whether a take has won a scope.
 func (c *Client) hasWon(scope string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +40,8 @@ func (c *Client) hasWon(scope string) bool {
 	return j != nil && j.hasWon.Load()
 }
 
-// endWait implements [overtime.EndWait]. The call runs in another goroutine, which may not have got as far as its first try.
+// endWait keeps a job that watches a scope from taking it. It reports whether the client has won the scope, or may yet win it with its
+// first try or a request that is under way. The call runs in another goroutine, which may not have got as far as its first try.
 func (c *Client) endWait(scope string) (mayWin bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
 )
 
 // leaseContext is the context of one call of the function of Run. Its end is told by a timer, which may
@@ -107,25 +106,6 @@ type leaseKey struct{}
 func (l *leaseContext) Value(key any) any {
 	if key == (leaseKey{}) {
 		return l
-	}
-	if key == (jobcall.LapseKey{}) {
-		return func() {
-			l.client.mu.Lock()
-			defer l.client.mu.Unlock()
-			l.markLapsed()
-		}
-	}
-	if key == (jobcall.FailureKey{}) {
-		return func() {
-			l.client.mu.Lock()
-			defer l.client.mu.Unlock()
-			l.holder.member.MarkFailed(l.token.Scope, l.token.Fence)
-		}
-	}
-	if key == (jobcall.LeaseChangeKey{}) {
-		l.client.mu.Lock()
-		defer l.client.mu.Unlock()
-		return l.holder.seen.nextChange()
 	}
 	v := l.Context.Value(key)
 	if a, ok := v.(fence.Authority); ok && a.Scope == l.token.Scope && a.Fence == l.token.Fence {

@@ -23,8 +23,8 @@ func (c *Client) Lock(ctx context.Context, scope Scope, f func(ctx context.Conte
 	if scope.ID == "" {
 		return errors.New("client: Lock: scope: a lock needs one scope; set its ID")
 	}
+	scope.AsLock = true
 	j := c.newCall(ctx, Job{Scope: scope, FailAtLimit: scope.NoWait}, f)
-	j.lock = true
 	_, invalid := scope.selector()
 	err := cmp.Or(context.Cause(ctx), invalid)
 	if err == nil {

@@ -2,12 +2,10 @@ package client
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
 )
 
 // Opened reports that this process now serves the shard that [Client.Run] made ctx for; see [Scope.ReportsOpen]. It does not
@@ -28,13 +26,12 @@ func Opened(ctx context.Context) error {
 
 // stand campaigns with the selector of s. mu is held.
 func (r *run) stand(sel *logpb.Selector, s Scope) error {
-	if r.job != nil && r.job.lock || jobcall.IsLock(r.ctx) {
+	if s.AsLock {
 		return r.client.member.StandAsLock(sel, s.Priority)
 	}
 	if !s.ReportsOpen {
 		return r.client.member.Stand(sel, s.Priority)
 	}
-	r.reporting = append(r.reporting, sel)
 	return r.client.member.StandAndReport(sel, s.Priority)
 }
 
@@ -42,7 +39,7 @@ func (r *run) stand(sel *logpb.Selector, s Scope) error {
 func (r *run) awaitOpening(l *leaseContext, now core.Time) {
 	switch limit := r.client.o.OpenTimeout; {
 	case l.token.ScopeKind != core.KindShard:
-	case !slices.ContainsFunc(r.reporting, func(sel *logpb.Selector) bool { return covers(sel, l.token) }):
+	case r.wishFor(l.token, func(w *wish) bool { return w.ReportsOpen && !w.AsLock && !r.taken }) == nil:
 		r.member.Opened(now, l.token.Scope, l.token.Fence) // another run may have promised the report
 	case limit > 0:
 		l.opening = time.AfterFunc(limit, func() { l.exceed(ErrOpenTimeout) })

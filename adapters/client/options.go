@@ -93,8 +93,8 @@ type Options struct {
 	// the margin; see [Withhold].
 	Margin time.Duration
 	// Grace limits how long a function may keep its scope after its context has ended. A successor then starts beside it.
-	// By default the successor waits until the function returns, as long as the lease is renewed. The default is 30 s only in
-	// package shards, and after OpenTimeout, [Progress] or [Job.MaxRunTime] was exceeded.
+	// By default the successor waits until the function returns, as long as the lease is renewed. The default is 30 s only with
+	// [Scope.LimitStop], as in package shards, and after OpenTimeout, [Progress] or [Job.MaxRunTime] was exceeded.
 	Grace time.Duration
 	// Prepare loads what the function of [Client.Run] will need, before this process takes a scope over from the
 	// live leader that t names. That leader is asked to stop only after Prepare has returned nil. After an error

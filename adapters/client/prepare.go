@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/shardset"
 )
 
 // labelPrepareTimeout states PrepareTimeout in the session's labels.
@@ -27,7 +26,7 @@ func (c *Client) prepare(t Token) {
 	timeout := core.PrepareTimeoutOf(c.o.Labels)
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	err, ended := errAborted, shardset.Preparing(c.runContext(t), t)
+	err, ended := errAborted, c.onPrepare(t)(t)
 	defer func() {
 		switch {
 		case c.ctx.Err() != nil:
@@ -36,33 +35,38 @@ func (c *Client) prepare(t Token) {
 		case err != nil:
 			c.logger.Warn("Prepare failed; declining the handover", "scope", t.Scope, "error", err)
 		}
+		ended(c.blame(cmp.Or(err, ctx.Err())))
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		ended(c.outcomeOf(cmp.Or(err, ctx.Err())))
 		c.member.Prepared(t.Scope, t.Fence, err == nil)
 		c.poke()
 	}()
 	err = c.o.Prepare(ctx, t)
 }
 
-// runContext returns the context of the run that campaigns for a scope, or else the client's.
-func (c *Client) runContext(t Token) context.Context {
+// onPrepare returns the [Scope.OnPrepare] of the run that campaigns for a scope, or one that does nothing.
+func (c *Client) onPrepare(t Token) func(Token) func(error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.runOf(t); r != nil {
-		return r.ctx
+		if w := r.wishFor(t, func(w *wish) bool { return w.OnPrepare != nil }); w != nil {
+			return w.OnPrepare
+		}
 	}
-	return c.ctx
+	return func(Token) func(error) { return func(error) {} }
 }
 
-// outcomeOf judges a call of Prepare. Its context does not end with the lease, so a failure without a lease counts as
-// cancelled: the registry may be down, and the leader that Prepare reads from may have stopped for that reason. mu is held.
-func (c *Client) outcomeOf(err error) shardset.Outcome {
+// blame returns the result of Prepare for [Scope.OnPrepare]. Its context does not end with the lease, so a failure without a lease is
+// blamed on that: the registry may be down, and the leader that Prepare reads from may have stopped for that reason.
+func (c *Client) blame(err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch now := c.clock.Now(); {
 	case err == nil:
-		return shardset.Succeeded
-	case c.ctx.Err() != nil, c.member.Until(now).Sub(now) <= c.o.Margin:
-		return shardset.Cancelled
+	case c.ctx.Err() != nil:
+		return ErrClosed
+	case c.member.Until(now).Sub(now) <= c.o.Margin:
+		return ErrLeaseLapsed
 	}
-	return shardset.Failed
+	return err
 }

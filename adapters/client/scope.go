@@ -26,6 +26,16 @@ type Scope struct {
 	// ReportsOpen promises that the function of [Client.Run] calls [Opened] for each selected shard. The process then gets
 	// more shards only as it opens them. Package shards sets it.
 	ReportsOpen bool
+	// AsLock makes [Client.Run] campaign as [Client.Lock] does, for a task that ends: rebalancing and priorities never end the
+	// leadership, and an undeclared scope needs no leader afterwards. It requires ID. Jobs ignore it.
+	AsLock bool
+	// LimitStop releases a selected scope if its function has not returned 30 s after its context has ended, or after
+	// [Options.Grace] if that is set. Package shards sets it.
+	LimitStop bool
+	// OnPrepare, if not nil, is called before each call of [Options.Prepare] for a selected scope, for example to update a readiness
+	// probe. The function that it returns gets the result. That is [ErrClosed] or [ErrLeaseLapsed] if Prepare has failed while the
+	// client was closing or had no lease, which says nothing about this process. Neither function may block.
+	OnPrepare func(t Token) (ended func(error))
 }
 
 func (s Scope) selector() (*logpb.Selector, error) {
@@ -34,6 +44,9 @@ func (s Scope) selector() (*logpb.Selector, error) {
 	}
 	if s.NoWait && s.ID == "" {
 		return nil, errors.New("scope: NoWait applies to a single scope; set its ID")
+	}
+	if s.AsLock && s.ID == "" {
+		return nil, errors.New("scope: AsLock applies to a single scope; set its ID")
 	}
 	sel := &logpb.Selector{Id: s.ID, Kind: s.Kind, Namespace: s.Namespace, Labels: maps.Clone(s.Labels)}
 	if err := core.ValidateSelector(sel); err != nil {

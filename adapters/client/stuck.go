@@ -3,11 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
-
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/shardset"
 )
 
 // A function whose context has ended keeps its scope until it returns, because a successor would otherwise work beside it.
@@ -29,7 +25,7 @@ func (l *leaseContext) watchStop() {
 	c := l.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.o.Grace > 0 || shardset.IsSet(l.run.ctx) { // one stalled caller must not keep a shard down
+	if c.o.Grace > 0 || l.run.wishFor(l.token, func(w *wish) bool { return w.LimitStop }) != nil {
 		l.limitStop()
 	}
 	if l.running() && (l.grace == nil || c.o.Grace > stuckAfter) {
@@ -107,11 +103,11 @@ func (l *leaseContext) callOnStuck() {
 func (l *leaseContext) reportStuck() {
 	l.client.mu.Lock()
 	defer l.client.mu.Unlock()
-	i := slices.IndexFunc(l.run.wanted, func(sel *logpb.Selector) bool { return covers(sel, l.token) })
-	if !l.running() || !l.held || i < 0 {
+	w := l.run.wishFor(l.token, func(*wish) bool { return true })
+	if !l.running() || !l.held || w == nil {
 		return
 	}
-	if !l.holder.member.ReportStuck(l.token.Scope, l.run.wanted[i]) {
+	if !l.holder.member.ReportStuck(l.token.Scope, w.sel) {
 		l.stuck = time.AfterFunc(reportStuckEvery, l.reportStuck)
 	}
 	l.holder.poke()

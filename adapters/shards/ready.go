@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/shardset"
 )
 
 // ReadyHandler answers a readiness probe, so that a release that cannot open shards stops its own rollout. Serve it outside
@@ -105,43 +104,62 @@ func (r *readiness) state() (obstacle string, opened bool) {
 	return r.failure, false
 }
 
+// outcome is how the load of a shard has ended.
+type outcome int
+
+const (
+	loadCancelled outcome = iota // it says nothing about the worker
+	loadFailed
+	loadSucceeded
+)
+
 // load notes the start of a callback, and returns the function that notes its end.
-func (r *readiness) load(callback, scope string) func(shardset.Outcome) {
+func (r *readiness) load(callback, scope string) func(outcome) {
 	r.update(func() { r.loads++ })
-	return func(outcome shardset.Outcome) {
+	return func(how outcome) {
 		r.update(func() {
-			switch r.loads--; outcome {
-			case shardset.Succeeded:
+			switch r.loads--; how {
+			case loadSucceeded:
 				r.failure, r.opened = "", r.opened || callback == "Gained"
-			case shardset.Failed:
+			case loadFailed:
 				r.failure = fmt.Sprintf("%s failed or timed out for %s; see the worker's log", callback, scope)
-			case shardset.Cancelled:
+			case loadCancelled:
 			}
 		})
 	}
 }
 
-// onPrepare is a [shardset.OnPrepare].
-func (s *Set) onPrepare(t client.Token) func(shardset.Outcome) {
+// onPrepare is a [client.Scope.OnPrepare].
+func (s *Set) onPrepare(t client.Token) func(error) {
 	if _, ok := s.shardOf(t); !ok {
-		return func(shardset.Outcome) {}
+		return func(error) {}
 	}
-	return s.ready.load("Prepare", t.Scope)
+	ended := s.ready.load("Prepare", t.Scope)
+	return func(err error) {
+		switch {
+		case err == nil:
+			ended(loadSucceeded)
+		case errors.Is(err, client.ErrClosed), errors.Is(err, client.ErrLeaseLapsed):
+			ended(loadCancelled)
+		default:
+			ended(loadFailed)
+		}
+	}
 }
 
 // gain calls Gained. If ctx has ended by then, only its cause counts for readiness, because a Gained that hangs may return nil.
 func (s *Set) gain(ctx context.Context, on Callbacks, shard int, t client.Token) (err error) {
-	outcome, ended := shardset.Failed, s.ready.load("Gained", t.Scope)
-	defer func() { ended(outcome) }()
+	how, ended := loadFailed, s.ready.load("Gained", t.Scope)
+	defer func() { ended(how) }()
 	if on.Gained != nil {
 		s.opening[shard].Store(true)
 		err = on.Gained(ctx, shard, t)
 		s.opening[shard].Store(err != nil)
 	}
 	if ctx.Err() == nil && err == nil {
-		outcome = shardset.Succeeded
+		how = loadSucceeded
 	} else if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, client.ErrOpenTimeout) && !errors.Is(cause, client.ErrNoProgress) {
-		outcome = shardset.Cancelled
+		how = loadCancelled
 	}
 	return err
 }

@@ -167,9 +167,12 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 }
 
 func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
-	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true}}
+	all := []client.Scope{{
+		Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true, OnPrepare: s.onPrepare,
+		LimitStop: true, // one stalled caller must not keep a shard down
+	}}
 	defer campaigns.add(s)()
-	return s.client.RunAndDrain(shardset.WithOnPrepare(ctx, s.onPrepare), all, within, func(ctx context.Context, t client.Token) error {
+	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
 		shard, ok := s.shardOf(t)
 		if !ok {
 			return s.holdStray(ctx, t)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/base/jobcall"
@@ -15,6 +14,7 @@ var errCompleted = errors.New("the key is completed")
 
 // campaign runs the client's Run or Once in the background, and holds the leadership until the job reports a result.
 type campaign struct {
+	job      *Job
 	ctx      context.Context // ends with the campaign; its cause says why
 	withdraw context.CancelCauseFunc
 	recorded bool // the result goes to the registry
@@ -28,19 +28,15 @@ type campaign struct {
 }
 
 func (j *Job) campaign(ctx context.Context) *campaign {
-	c := &campaign{recorded: j.once(), elected: make(chan election), ended: make(chan struct{}), done: make(chan struct{})}
-	if j.Lock {
-		ctx = jobcall.AsLock(ctx)
-	}
+	c := &campaign{job: j, recorded: j.once(), elected: make(chan election), ended: make(chan struct{}), done: make(chan struct{})}
 	c.ctx, c.withdraw = context.WithCancelCause(ctx)
 	go func() {
 		defer close(c.done)
 		ran := true
 		if c.recorded {
-			work := client.Job{Scope: j.Scope, Key: j.Key, Period: j.period(), Attempts: j.Attempts, MaxRunTime: j.MaxRunTime, OverdueAfter: j.OverdueAfter}
-			ran, c.err = j.Client.RunJob(c.ctx, work, c.hold)
+			ran, c.err = j.Client.RunJob(c.ctx, j.Work, c.hold)
 		} else {
-			c.err = j.Client.Run(c.ctx, []client.Scope{j.Scope}, c.hold)
+			c.err = j.Client.Run(c.ctx, []client.Scope{j.Work.Scope}, c.hold)
 		}
 		if !ran && c.err == nil {
 			c.err = errCompleted
@@ -69,15 +65,15 @@ func (c *campaign) hold(ctx context.Context, t client.Token) (err error) {
 func (c *campaign) abandon(why error) {
 	c.withdraw(why)
 	if errors.As(why, new(*Interrupted)) {
-		jobcall.Hurry(c.ctx)
+		c.job.hurry()
 	}
-	if !errors.Is(why, ErrNotElected) || !jobcall.IsBeforeExit(c.ctx) { // otherwise Close waits, for the rest of the overtime
+	if !errors.Is(why, ErrNotElected) || !c.job.Exits { // otherwise Close waits, for the rest of the overtime
 		<-c.done
 	}
 }
 
 // finish releases the scope, and returns the error of the client's call. A signal shortens the wait for the record.
-func (c *campaign) finish(result error, signals <-chan os.Signal) error {
+func (c *campaign) finish(result error) error {
 	if !c.recorded {
 		c.withdraw(nil) // before the scope is free, or this job might be elected again
 	}
@@ -85,10 +81,10 @@ func (c *campaign) finish(result error, signals <-chan os.Signal) error {
 	close(c.ended)
 	for {
 		select {
-		case s := <-signals:
+		case s := <-c.job.Signals:
 			if ends(s) {
 				c.withdraw(&Interrupted{s})
-				jobcall.Hurry(c.ctx)
+				c.job.hurry()
 			}
 		case <-c.done:
 			if !c.recorded {

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
 )
 
 // A script may clean up on SIGHUP or SIGQUIT and exit with 0, half done. Another reloads, and goes on to its end.
@@ -16,12 +18,12 @@ func TestAJobThatExitsSoonAfterAHangupWasAskedToStop(t *testing.T) {
 		exit    time.Duration
 		stopped bool
 	}{
-		"at the limit":                {Job{Key: "k"}, []time.Duration{time.Hour}, time.Hour + within, true},
-		"after the limit":             {Job{Key: "k"}, []time.Duration{time.Hour}, time.Hour + within + 1, false},
-		"a reload, and then a hangup": {Job{Period: time.Hour}, []time.Duration{time.Minute, time.Hour}, time.Hour + 1, true},
-		"no signal, soon after boot":  {Job{Key: "k"}, nil, 1, false},
+		"at the limit":                {Job{Work: client.Job{Key: "k"}}, []time.Duration{time.Hour}, time.Hour + within, true},
+		"after the limit":             {Job{Work: client.Job{Key: "k"}}, []time.Duration{time.Hour}, time.Hour + within + 1, false},
+		"a reload, and then a hangup": {Job{Work: client.Job{Period: client.Period{Duration: time.Hour}}}, []time.Duration{time.Minute, time.Hour}, time.Hour + 1, true},
+		"no signal, soon after boot":  {Job{Work: client.Job{Key: "k"}}, nil, 1, false},
 		"a service":                   {Job{}, []time.Duration{time.Hour}, time.Hour + 1, false},
-		"a lock":                      {Job{Lock: true}, []time.Duration{time.Hour}, time.Hour + 1, false},
+		"a lock":                      {Job{Work: client.Job{Scope: client.Scope{AsLock: true}}}, []time.Duration{time.Hour}, time.Hour + 1, false},
 	} {
 		for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGQUIT} {
 			var now time.Duration

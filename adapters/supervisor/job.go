@@ -13,7 +13,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/base/runenv"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 var (
@@ -63,23 +62,12 @@ type Job struct {
 	// Its Options.Labels should set "exits-on-handover" to "true", so that the cluster refuses to
 	// cancel a handover for which the command is already stopping. The caller must close it.
 	Client *client.Client
-	// Scope is the scope to lead. It must have an ID.
-	Scope client.Scope
-	// Key makes the command run to success only once among all jobs with this scope and key; see [client.Client.Once].
-	// Period derives the key from the clock instead; see [client.Client.OncePer]. Set at most one of them.
-	Key    string
-	Period time.Duration
-	// Schedule is like Period, and can also count weeks or months, or use a time zone. Set at most one of the three.
-	Schedule client.Period
-	// Lock says that the command is a one-off task and not a service. If it fails, only the caller is told, and an undeclared scope
-	// is idle afterwards, as after [client.Client.Lock]. It must not be combined with a key or a period.
-	Lock bool
-	// Attempts limits the runs of a key among all jobs, and MaxRunTime the time until the command is asked to stop as in a
-	// handover. Both need a key or a period, and 0 means no limit. See [client.Job].
-	Attempts   int
-	MaxRunTime time.Duration
-	// OverdueAfter is [client.Job.OverdueAfter]. It has no effect without a key or a period.
-	OverdueAfter time.Duration
+	// Work names the scope to lead, which must have an ID. With a key or a period, the command runs to success only once among all
+	// jobs; see [client.Client.RunJob]. After MaxRunTime, it is asked to stop as in a handover.
+	//
+	// Without a key or a period, the command is a service, or a one-off task if Scope.AsLock is set. If such a task fails, only the
+	// caller is told. Attempts and MaxRunTime must then be 0, and the other fields have no effect.
+	Work client.Job
 	// TTL is the TTL of the client's session. A command that a signal such as SIGSTOP has stopped for this long is killed,
 	// and the leadership is lost, unless the job has a key or a period or is a lock.
 	TTL time.Duration
@@ -94,6 +82,11 @@ type Job struct {
 	// WaitFor limits the wait to be elected. Zero means no limit. A first try, or a request that may have won the scope, gets up
 	// to 5 s more while the registry keeps answering. If it wins, the command runs.
 	WaitFor time.Duration
+	// Waited is how much of WaitFor has passed before Run, for example in opening a store. It may be more than all of it.
+	Waited time.Duration
+	// Exits says that the process closes the client and exits after Run. Run then waits for the record of a failure under a long
+	// lease, which nobody could release later, and leaves the clean-up after a timeout to [client.Client.Close].
+	Exits bool
 	// Command is the program to run.
 	Command Command
 	// Witness, if not nil, is the result of [StartWitness] for Client's options. A job never uses a shared witness,
@@ -105,6 +98,12 @@ type Job struct {
 	// Note receives progress messages for the user. It must not be nil, and must not block: the command's deadline is
 	// not extended meanwhile.
 	Note func(text string)
+	// OnStopped, if not nil, is called if a run with a key or a period fails only because its command was asked to stop. Run then
+	// returns 0 and no error, as after a success.
+	OnStopped func()
+	// OnHurry, if not nil, lets Run return without the registry's answer after a signal to stop, unless a success is being
+	// recorded. Run calls it when it stops waiting.
+	OnHurry func()
 
 	start    func(Command, schedule) (*child, error) // replaced by tests; nil means start
 	boottime func() int64                            // replaced by tests; nil means the kernel's
@@ -113,13 +112,11 @@ type Job struct {
 // Validate returns an error if the job's durations are negative or do not fit into the TTL.
 func (j *Job) Validate() error {
 	switch {
-	case j.Key != "" && j.period() != client.Period{}:
+	case j.Work.Key != "" && j.Work.Period != client.Period{}:
 		return errors.New("both a key and a period are set; use one of them")
-	case j.Period != 0 && j.Schedule != client.Period{}:
-		return errors.New("both a period and a schedule are set; use one of them")
-	case j.Lock && j.once():
+	case j.Work.Scope.AsLock && j.once():
 		return errors.New("a lock has no key or period; use either a lock or a job")
-	case !j.once() && (j.Attempts != 0 || j.MaxRunTime != 0):
+	case !j.once() && (j.Work.Attempts != 0 || j.Work.MaxRunTime != 0):
 		return errors.New("a limit on attempts or on the run time needs a key or a period")
 	case j.Margin <= 0 || j.Grace < 0:
 		return fmt.Errorf("grace: the margin (%v) must be positive, and the grace period (%v) must not be negative", j.Margin, j.Grace)
@@ -136,7 +133,7 @@ func (j *Job) Validate() error {
 // Run returns its exit code. Otherwise it returns an error that wraps [ErrLost], [client.ErrBusy], *[NotElected] or
 // *[Interrupted], or that says why the registry refused or the command could not start.
 //
-// With a Key or Period, Run returns 0 without starting the command if the key is completed. A run completes its key
+// With a key or a period, Run returns 0 without starting the command if the key is completed. A run completes its key
 // if the command exits with 0 without having been asked to stop. If the cluster does not confirm that record, the
 // error wraps [client.ErrNotRecorded]. It may also wrap the other errors of [client.Client.RunJob], and
 // [client.ErrRunTooLong].
@@ -147,13 +144,13 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if m := runenv.From(ctx); m != nil {
 		j = j.on(m)
 	}
-	began := time.Now().Add(-wallclock.Delay(ctx))
+	began := cmp.Or(j.Work.CalledAt, time.Now())
 	c := j.campaign(ctx)
 	e, err := j.awaitElection(c)
 	if err != nil {
 		c.abandon(err)
 		if errors.Is(err, errCompleted) {
-			j.Note("not running the command: " + j.keyBetween(began, time.Now()) + " of " + j.Scope.ID + " has already succeeded")
+			j.Note("not running the command: " + j.keyBetween(began, time.Now()) + " of " + j.Work.Scope.ID + " has already succeeded")
 			return 0, nil
 		}
 		return 0, err
@@ -161,7 +158,7 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	l := j.lead(e)
 	code, err = l.verdict()
 	if l.cutShort || errors.Is(err, client.ErrLeaseLapsed) {
-		jobcall.Lapsed(e.ctx)
+		client.ReportLapse(e.ctx)
 	}
 	failure := err
 	switch {
@@ -171,37 +168,45 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	case l.interrupted != nil && j.once():
 		failure = &Interrupted{l.interrupted}
 		j.Note("the command was asked to stop, so its run does not count as a success")
-		jobcall.Stopped(ctx)
+		if j.OnStopped != nil {
+			j.OnStopped()
+		}
 	}
 	if failure != nil && j.isService() && !l.askedToStop() {
-		jobcall.Failed(e.ctx)
+		client.ReportFailure(e.ctx)
 	}
-	if _, leads := j.left(e.token); leads && failure != nil && l.interrupted == nil && jobcall.IsBeforeExit(ctx) {
+	if _, leads := j.left(e.token); leads && failure != nil && l.interrupted == nil && j.Exits {
 		failure = jobcall.LastFailure{Why: failure}
 	}
-	if l.interrupted != nil && jobcall.Hurry(ctx) {
+	if l.interrupted != nil && j.hurry() {
 		c.withdraw(nil)
 	}
-	if unrecorded := c.finish(failure, j.Signals); failure == nil {
+	if unrecorded := c.finish(failure); failure == nil {
 		return 0, unrecorded
 	}
 	return code, err
 }
 
 // once reports whether the job's runs are recorded.
-func (j *Job) once() bool { return j.Key != "" || j.period() != client.Period{} }
+func (j *Job) once() bool { return j.Work.Key != "" || j.Work.Period != client.Period{} }
 
 // isService reports whether the scope needs a running command at all times.
-func (j *Job) isService() bool { return !j.once() && !j.Lock }
+func (j *Job) isService() bool { return !j.once() && !j.Work.Scope.AsLock }
 
-func (j *Job) period() client.Period { return cmp.Or(j.Schedule, client.Period{Duration: j.Period}) }
+// hurry calls OnHurry, and reports whether there is one.
+func (j *Job) hurry() bool {
+	if j.OnHurry != nil {
+		j.OnHurry()
+	}
+	return j.OnHurry != nil
+}
 
 // keyBetween names the key of a call for a message. If a period began during the call, only the client knows which it chose.
 func (j *Job) keyBetween(began, ended time.Time) string {
-	if j.Key != "" {
-		return j.Key
+	if j.Work.Key != "" {
+		return j.Work.Key
 	}
-	if start := j.period().Start(began); start.Equal(j.period().Start(ended)) {
+	if start := j.Work.Period.Start(began); start.Equal(j.Work.Period.Start(ended)) {
 		return start.Format(time.RFC3339Nano)
 	}
 	return "this run's period"
@@ -210,7 +215,7 @@ func (j *Job) keyBetween(began, ended time.Time) string {
 // describe returns the environment variables that tell the command which work to do, and warns if that may be a repetition.
 func (j *Job) describe(run client.JobRun) []string {
 	if run.MayRepeat {
-		j.Note("the cluster has forgotten old keys of " + j.Scope.ID + "; if " + run.Key + " is one of them, it is running again")
+		j.Note("the cluster has forgotten old keys of " + j.Work.Scope.ID + "; if " + run.Key + " is one of them, it is running again")
 	}
 	start := "" // not left out, or the command would inherit that of an outer job
 	if !run.PeriodStart.IsZero() {
@@ -225,6 +230,20 @@ type election struct {
 	token client.Token
 	// revoked is closed when the leadership is lost. Unlike ctx, it stays open while a handover is under way.
 	revoked <-chan struct{}
+}
+
+// awaitElection is like await, and ends with a *[NotElected] after WaitFor.
+func (j *Job) awaitElection(c *campaign) (election, error) {
+	waiting, stop := context.WithCancelCause(c.ctx)
+	defer stop(nil)
+	if began := time.Now().Add(-j.Waited); j.WaitFor > 0 {
+		go func() {
+			if why, timedOut := j.Client.WaitAtMost(waiting, j.Work.Scope.ID, began, j.WaitFor); timedOut {
+				stop(&NotElected{Why: why})
+			}
+		}()
+	}
+	return j.await(waiting, c.elected)
 }
 
 // await returns the election, or why there will be none. A signal that it has not taken is for the command.

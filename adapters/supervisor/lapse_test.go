@@ -31,7 +31,7 @@ func TestALapseWithinTheGracePeriodIsRecordedAsAnExpiry(t *testing.T) {
 		virtual.Run(t, name, func(t *testing.T) {
 			cluster := leadershiptest.Start(t, leadershiptest.Options{})
 			c := cluster.Member(client.Options{MemberID: "first", TTL: ttl})
-			job := &Job{Client: c, Scope: client.Scope{ID: "backup"}, Key: key, TTL: ttl, Margin: ttl / 10, Grace: ttl / 5, Note: func(string) {}, start: starved}
+			job := &Job{Client: c, Work: client.Job{Scope: client.Scope{ID: "backup"}, Key: key}, TTL: ttl, Margin: ttl / 10, Grace: ttl / 5, Note: func(string) {}, start: starved}
 			if _, err := job.Run(t.Context()); !errors.Is(err, ErrLost) {
 				t.Errorf("the job ended with %v", err)
 			}

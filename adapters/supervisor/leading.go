@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
 )
 
 // leading is the time from the start of a command to the death of all its descendants.
@@ -42,9 +41,9 @@ type leading struct {
 func (l *leading) see(e election) {
 	refine := time.NewTimer(l.job.tick()) // the lease may have been renewed while the helpers started
 	defer refine.Stop()
-	renewed := jobcall.LeaseChange(e.ctx)
+	renewed := client.NextRenewal(e.ctx)
 	extend := func() {
-		renewed = jobcall.LeaseChange(e.ctx) // first, so that no renewal is missed
+		renewed = client.NextRenewal(e.ctx) // first, so that no renewal is missed
 		l.extend()
 		refine.Reset(l.last.refineAfter(l.job.now(), l.job.tick()))
 	}
@@ -61,7 +60,7 @@ func (l *leading) see(e election) {
 				continue
 			}
 			if l.heed(r); l.cutShort { // now, because an eviction may release the scope before the command exits
-				jobcall.Lapsed(e.ctx)
+				client.ReportLapse(e.ctx)
 			}
 		case s := <-l.job.Signals:
 			l.pass(s)

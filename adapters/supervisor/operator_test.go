@@ -58,7 +58,7 @@ func TestAnOperatorsDeadlineKillsTheCommandFirst(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					cluster, command := leadershiptest.Start(t, leadershiptest.Options{}), stubborn(dying)
 					first := cluster.Member(client.Options{MemberID: "first", TTL: ttl, Grace: time.Minute + ttl})
-					job := &Job{Client: first, Scope: client.Scope{ID: scope}, TTL: ttl, Margin: ttl / 10, Grace: ttl / 5, StopWithin: time.Minute,
+					job := &Job{Client: first, Work: client.Job{Scope: client.Scope{ID: scope}}, TTL: ttl, Margin: ttl / 10, Grace: ttl / 5, StopWithin: time.Minute,
 						Note: func(string) {}, start: func(Command, schedule) (*child, error) { return command, nil }}
 					ended := make(chan error, 1)
 					go func() { _, err := job.Run(t.Context()); ended <- err }()

@@ -24,7 +24,7 @@ func startIdle(t *testing.T, key string) *idleJob {
 	j := &idleJob{cluster: leadershiptest.Start(t, leadershiptest.Options{}), orders: make(chan order, 64)}
 	reports, dead, started, ended := make(chan report), make(chan struct{}), make(chan struct{}), make(chan struct{})
 	j.Job = &Job{
-		Client: j.cluster.Member(client.Options{MemberID: "idle", TTL: idleTTL}), Scope: client.Scope{ID: "backup"}, Key: key,
+		Client: j.cluster.Member(client.Options{MemberID: "idle", TTL: idleTTL}), Work: client.Job{Scope: client.Scope{ID: "backup"}, Key: key},
 		TTL: idleTTL, Margin: idleTTL / 10, Grace: idleTTL / 5, Note: func(string) {},
 		boottime: func() int64 { return time.Now().UnixNano() },
 		start: func(_ Command, s schedule) (*child, error) {

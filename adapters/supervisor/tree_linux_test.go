@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/omnirelay/leadership/adapters/client"
 )
 
 // Both ways to list children must agree, also for a name that looks like a line of the status file.
@@ -139,7 +141,7 @@ func TestASignalSentBeforeTheCommandsExitIsNeverOvertaken(t *testing.T) {
 	signal.Notify(signals, unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT)
 	defer signal.Stop(signals)
 	for round, sig := range slices.Repeat([]unix.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT}, 50) {
-		l := &leading{job: &Job{Key: "k", Signals: signals}, child: &child{}}
+		l := &leading{job: &Job{Work: client.Job{Key: "k"}, Signals: signals}, child: &child{}}
 		send(t, sig, os.Getpid())
 		l.heed(report{Ended: true})
 		if l.interrupted != sig {

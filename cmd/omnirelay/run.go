@@ -20,7 +20,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/meshrun"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -172,8 +171,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 		r.plan.Lock = &r.job.lock
 	}
 	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.plan.Quiet}
-	r.plan.Note, r.plan.Hint = notes.add, r.asker.hint
-	cmd.SetContext(jobcall.OnStopped(cmd.Context(), notes.flush))
+	r.plan.Note, r.plan.OnStopped, r.plan.Hint = notes.add, notes.flush, r.asker.hint
 	err := r.supervise(cmd, args, notes.add)
 	if exit, settled := errors.AsType[*meshrun.Exit](err); settled {
 		if r.plan.Quiet && exit.Code == meshrun.ExitBusy && exit.Cause != nil {

@@ -29,7 +29,7 @@ func (r *Run) Close(c *client.Client) (waited bool) {
 	patience, stop := context.WithCancel(context.Background())
 	defer stop()
 	go func() {
-		if r.outwait(patience, overtime.OfClient(c)) {
+		if r.outwait(patience, c) {
 			stop()
 		}
 	}()
@@ -51,13 +51,13 @@ func (r *Run) Close(c *client.Client) (waited bool) {
 }
 
 // outwait returns true when the time for closing is over, or false at once if it has no limit.
-func (r *Run) outwait(ctx context.Context, contact *overtime.Contact) bool {
+func (r *Run) outwait(ctx context.Context, c *client.Client) bool {
 	switch {
 	case !r.hurriedAt.IsZero():
 		sleepAwake(ctx, max(overtime.Silence-time.Since(r.hurriedAt), closeWithin))
 	case !r.gaveUpAt.IsZero():
 		sleepAwake(ctx, closeWithin-time.Since(r.gaveUpAt))
-		contact.Await(ctx, r.gaveUpAt.Add(overtime.Limit))
+		c.AwaitSilence(ctx, overtime.Limit-time.Since(r.gaveUpAt))
 	default:
 		return false
 	}

@@ -17,8 +17,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/copylink"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 const (
@@ -39,6 +37,8 @@ type Run struct {
 	Quiet                           bool
 	// Note receives progress messages.
 	Note func(text string)
+	// OnStopped is [supervisor.Job.OnStopped].
+	OnStopped func()
 	// Hint returns the command line of another omnirelay command on the same registry.
 	Hint func(words ...string) string
 
@@ -99,21 +99,15 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 		pace = DefaultTTL
 	}
 	job := &supervisor.Job{
-		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
-		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: pace / 10, Grace: cmp.Or(r.Grace, pace/5), StopWithin: r.StopWithin,
-		WaitFor: r.limit(), Signals: signals, Note: r.Note, Witness: w, Command: command, Lock: r.isLock(),
+		Client: c, Work: r.Job, TTL: ttl, Margin: pace / 10, Grace: cmp.Or(r.Grace, pace/5), StopWithin: r.StopWithin,
+		WaitFor: r.limit(), Waited: r.waited, Exits: true, Signals: signals, Note: r.Note, OnStopped: r.OnStopped, Witness: w, Command: command,
 	}
-	if !r.began.IsZero() {
-		ctx = wallclock.WithStart(ctx, r.began)
-	}
-	if r.limit() > 0 {
-		ctx = jobcall.WithSpent(jobcall.WithTimeout(ctx, r.limit()), r.waited)
-	}
+	job.Work.Scope.AsLock, job.Work.CalledAt, job.Work.ExpectedWait = r.isLock(), r.began, r.limit()
 	if r.hasShortLease() {
-		r.signals, ctx = signals, jobcall.OnHurry(ctx, func() { r.hurriedAt = time.Now() })
+		r.signals, job.OnHurry = signals, func() { r.hurriedAt = time.Now() }
 	}
 	deadline := time.Now().Add(r.limit() - r.waited)
-	code, err := job.Run(jobcall.BeforeExit(context.WithoutCancel(ctx)))
+	code, err := job.Run(context.WithoutCancel(ctx))
 	if err == nil && code != 0 && (r.Quiet || r.isJob()) {
 		r.Note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/base/runenv"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/leadershiptest"
@@ -97,7 +96,7 @@ func TestALostLockIsAnOutageForAnHour(t *testing.T) {
 			member := membersOf(t, mode)
 			c := member(client.Options{MemberID: "holder"})
 			for _, id := range []string{"campaigned", "taken"} {
-				if err := c.Lock(t.Context(), client.Scope{ID: id}, func(ctx context.Context, _ client.Token) error { jobcall.Lapsed(ctx); return nil }); err != nil {
+				if err := c.Lock(t.Context(), client.Scope{ID: id}, func(ctx context.Context, _ client.Token) error { client.ReportLapse(ctx); return nil }); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -33,7 +33,7 @@ func TestLoadingIsNotSilence(t *testing.T) {
 		}
 		defer c.Close()
 		loaded := time.Now()
-		if overtime.OfClient(c).Await(f.Context(), loaded.Add(time.Minute)); time.Since(loaded) != overtime.Silence {
+		if c.AwaitSilence(f.Context(), time.Minute); time.Since(loaded) != overtime.Silence {
 			f.Errorf("the store counted as silent %v after the loading, want %v", time.Since(loaded), overtime.Silence)
 		}
 	})

@@ -59,7 +59,7 @@ func jobThrough(t *testing.T, conn client.Conn, scope client.Scope, timeout time
 	if err != nil {
 		t.Fatal(err)
 	}
-	return supervisor.Job{Client: c, Scope: scope, TTL: time.Minute, Margin: time.Second, Grace: time.Second, StopWithin: time.Second, WaitFor: timeout}
+	return supervisor.Job{Client: c, Work: client.Job{Scope: scope}, TTL: time.Minute, Margin: time.Second, Grace: time.Second, StopWithin: time.Second, WaitFor: timeout}
 }
 
 func TestAStoppedClusterGetsNoOvertime(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAStoppedClusterGetsNoOvertime(t *testing.T) {
 		for _, key := range []string{"", "v1"} {
 			for _, timeout := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, 500 * time.Millisecond} {
 				job, began := jobThrough(t, refusedConn{}, client.Scope{ID: "report"}, timeout), time.Now()
-				job.Key = key
+				job.Work.Key = key
 				_, err := job.Run(t.Context())
 				late, ok := errors.AsType[*supervisor.NotElected](err)
 				if took := time.Since(began); !ok || late.Why.Obstacle != client.Unreachable || took >= timeout+500*time.Millisecond {
