@@ -19,6 +19,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // callers are the credentials that a call may show, as authorization headers.
@@ -77,20 +78,20 @@ func gate(f testing.TB, keys string) access.Gate {
 	return access.Gate{Authenticator: authenticator, Limiter: limiter}
 }
 
-func service(n *node, g access.Gate) *api.Server {
-	return api.New(api.Options{Source: n, Attach: n.attach, Gate: g, Signer: plainSigner{}, Reserved: []string{"node-1"},
-		Cluster: "demo", NodeID: "node-1", Peers: gossiping, Window: 10 * time.Second, WriteTimeout: 10 * time.Second, MaxBody: 1 << 20})
+func newAPI(n *node, g access.Gate) *api.Server {
+	return api.New(service.New(service.Options{Source: n, Attach: n.attach, Gate: g, Signer: plainSigner{}, Reserved: []string{"node-1"},
+		Cluster: "demo", NodeID: "node-1", Peers: gossiping, Window: 10 * time.Second, WriteTimeout: 10 * time.Second}), api.Options{MaxBody: 1 << 20})
 }
 
 func (s *site) serveHTTP(f testing.TB, g access.Gate) {
 	f.Helper()
-	server := service(s.httpNode, g)
+	server := newAPI(s.httpNode, g)
 	s.http = server.Handler()
 }
 
 func (s *site) serveGRPC(f testing.TB, g access.Gate) {
 	f.Helper()
-	server := service(s.grpcNode, g)
+	server := newAPI(s.grpcNode, g)
 	listener := bufconn.Listen(1 << 20)
 	grpcServer := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(asIfEncrypted{insecure.NewCredentials()}))...)
 	server.Register(grpcServer)

@@ -32,7 +32,7 @@ func evictions(records []*core.Record, sessionOf func(leadership int) uint64) ma
 func TestAuditOfAPatternAndAProcess(t *testing.T) {
 	virtual.Run(t, "paging finds exactly the records of the process", func(t *testing.T) {
 		st, stored, all := longTrail(t)
-		processes := evictions(stored.records[:240], func(n int) uint64 { return uint64(1 + n) }) // more sessions than one request looks up
+		processes := evictions(stored.Records[:240], func(n int) uint64 { return uint64(1 + n) }) // more sessions than one request looks up
 		rng := rand.New(rand.NewPCG(1, 1))
 		for i := range 8 {
 			process := fmt.Sprint("p", rng.IntN(4))
@@ -66,7 +66,7 @@ func TestAuditOfAPatternAndAProcess(t *testing.T) {
 
 	virtual.Run(t, "newer evictions of another process do not fill the page", func(t *testing.T) {
 		st, stored, _ := longTrail(t)
-		evictions(stored.records[:240], func(n int) uint64 { return uint64(1 + min(n, 1)) })
+		evictions(stored.Records[:240], func(n int) uint64 { return uint64(1 + min(n, 1)) })
 		_, text := st.get("/control/audit?memberId=w/p1&limit=3&before=400")
 		if records := recordsIn(t, text); len(records) != 3 {
 			t.Error(text)

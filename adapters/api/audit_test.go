@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -24,65 +24,31 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// storedTrail is a stored audit trail that examines at most 500 records in one search.
-type storedTrail struct {
-	records []*core.Record
-	err     error
-}
-
-func (s *storedTrail) Extent(context.Context) (auditquery.Extent, error) {
-	e := auditquery.Extent{First: s.records[0].Seq, FirstWallNs: s.records[0].WallNs, Last: s.records[0].Seq}
-	for _, r := range s.records {
-		if r.Seq > e.Last+1 {
-			e.Gaps = append(e.Gaps, auditquery.Gap{First: e.Last + 1, Last: r.Seq - 1})
-		}
-		e.Last = r.Seq
-	}
-	return e, nil
-}
-
-func (s *storedTrail) Search(_ context.Context, q auditquery.Query) (page auditquery.Page, _ error) {
-	records := slices.DeleteFunc(slices.Clone(s.records), func(r *core.Record) bool { return r.Seq <= q.After || r.Seq >= q.Before })
-	if q.Descending {
-		slices.Reverse(records)
-	}
-	for i, r := range records {
-		if q.Matches(r) {
-			page.Records = append(page.Records, r)
-		}
-		if i == 500 || len(page.Records) == q.Limit {
-			page.StoppedAt = r.Seq
-			break
-		}
-	}
-	return page, s.err
-}
-
 // longTrail serves a trail whose history is full. The stored part begins at record 11, lacks 101 to 200, and overlaps
 // the history. It returns all records that can be served.
-func longTrail(t *testing.T) (st *site, stored *storedTrail, all []*core.Record) {
-	stored = &storedTrail{}
-	st = newSite(t, withAPI, func(o *Options) { o.Audit, o.Window = stored, time.Minute })
-	overrun(st.node)
+func longTrail(t *testing.T) (st *site, stored *apitest.Trail, all []*core.Record) {
+	stored = &apitest.Trail{}
+	st = newSite(t, withAPI, func(o *settings) { o.Audit, o.Window = stored, time.Minute })
+	st.node.Overrun()
 	st.node.Declare("job")
 	st.node.Join("m1")
 	st.node.View(func(g *registry.Registry, _ replica.Status) { all = slices.Clone(g.History().Records()) })
 	for seq := uint64(11); seq < all[0].Seq; seq++ {
 		if seq <= 100 || seq > 200 {
-			stored.records = append(stored.records, &core.Record{
+			stored.Records = append(stored.Records, &core.Record{
 				Seq: seq, Scope: []string{"job", "other"}[seq%2], MemberId: fmt.Sprint("m", seq%3), CorrelationId: fmt.Sprint("c", seq), WallNs: int64(seq) * 1e9,
 			})
 		}
 	}
-	older := slices.Clone(stored.records)
-	stored.records = append(stored.records, all[:50]...)
+	older := slices.Clone(stored.Records)
+	stored.Records = append(stored.Records, all[:50]...)
 	return st, stored, append(older, all...)
 }
 
 func TestAuditFromStorage(t *testing.T) {
 	virtual.Run(t, "paging finds exactly the matching records", func(t *testing.T) {
 		st, stored, all := longTrail(t)
-		firstInMemory := stored.records[len(stored.records)-50].Seq
+		firstInMemory := stored.Records[len(stored.Records)-50].Seq
 		rng := rand.New(rand.NewPCG(1, 1))
 		for range 60 {
 			r := &controlpb.ReadAuditRequest{SkipMissing: true, Limit: new(1 + rng.Uint32N(400)), Before: new(firstInMemory + rng.Uint64N(300))}
@@ -181,7 +147,7 @@ func TestAuditFromStorage(t *testing.T) {
 
 	virtual.Run(t, "unreadable storage", func(t *testing.T) {
 		st, stored, _ := longTrail(t)
-		stored.err = errors.New("secret path")
+		stored.Err = errors.New("secret path")
 		if resp, text := st.get("/control/audit?scope=other"); resp.StatusCode != http.StatusServiceUnavailable || strings.Contains(text, "secret") {
 			t.Errorf("%d %s", resp.StatusCode, text)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -45,9 +46,9 @@ func (s *Server) settings(w http.ResponseWriter, _ *request) error {
 // recentAudit returns the newest audit records in the node's memory. Unlike ReadAudit, it needs no majority, disk or store.
 func (s *Server) recentAudit(w http.ResponseWriter, _ *request) error {
 	var records []*core.Record
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+	s.View(func(g *registry.Registry, _ replica.Status) {
 		all := g.History().Records()
-		records = slices.Clone(all[max(0, len(all)-MaxAuditRecords):])
+		records = slices.Clone(all[max(0, len(all)-service.MaxAuditRecords):])
 	})
 	answer := &controlpb.ReadAuditResponse{}
 	for _, record := range records {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
@@ -20,14 +21,14 @@ import (
 
 func TestOnlyAdministratorsMayDebug(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) {
-			o.Gate, o.Open = newGate(t, access.Options{AnonymousRead: true}, plenty), []string{"metrics", "audit", "debug"}
+		st := newSite(t, func(o *settings) {
+			o.Gate, o.web.Open = apitest.NewGate(t, access.Options{AnonymousRead: true}, apitest.Plenty), []string{"metrics", "audit", "debug"}
 		})
 		callers := map[*http.Client]int{
 			st.client(http2): http.StatusUnauthorized,
 			st.reader():      http.StatusForbidden,
-			st.client(http2, st.pair(st.authority.IssueClient(transport.RoleOperate))): http.StatusForbidden,
-			st.client(http2, st.pair(st.authority.IssueMember("worker"))):              http.StatusForbidden,
+			st.client(http2, st.Pair(st.Authority.IssueClient(transport.RoleOperate))): http.StatusForbidden,
+			st.client(http2, st.Pair(st.Authority.IssueMember("worker"))):              http.StatusForbidden,
 		}
 		page := readFile(t, "docs/operate/support.md")
 		for _, rt := range st.server.debugRoutes() {
@@ -47,7 +48,7 @@ func TestOnlyAdministratorsMayDebug(t *testing.T) {
 }
 
 func TestANodeThatIsNotReadyCanBeDebugged(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Settings = func() any { return map[string]int{"weight": 7} } })
+	st := newSite(t, func(o *settings) { o.web.Settings = func() any { return map[string]int{"weight": 7} } })
 	st.node.Declare("billing/recent")
 	st.node.SetReady("no registrar")
 	admin := st.admin()

@@ -21,8 +21,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/page"
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/bulk"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/service"
@@ -54,7 +54,7 @@ func (s *Server) HTTPServer() *http.Server {
 		ReadTimeout:       readTimeout,
 		IdleTimeout:       idleTimeout,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: h2Streams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
-		ErrorLog:          slog.NewLogLogger(s.o.Logger.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(s.Options().Logger.Handler(), slog.LevelDebug),
 	}
 }
 
@@ -151,11 +151,11 @@ func (s *Server) serve(routes []route) http.Handler {
 		defer func() { s.o.Metrics.Request(rt.name, counted.status) }()
 		// For everything but streams, which set their own. A call may first wait for its body and for a registrar. A
 		// writer without deadlines serves no streams, and the rest ends by itself.
-		wait := s.o.Window
+		wait := s.Options().Window
 		if r.ContentLength != 0 {
 			wait += readTimeout
 		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.o.WriteTimeout))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.Options().WriteTimeout))
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		req, err := s.accept(rt, r)
@@ -203,7 +203,7 @@ func (s *Server) accept(rt route, r *http.Request) (_ *request, err error) {
 	if !rt.free {
 		shown := access.Evidence{TLS: r.TLS, Authorization: r.Header.Values("Authorization"), Remote: r.RemoteAddr}
 		nothing := len(shown.Authorization) == 0 && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
-		if ctx, err = s.front.Admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err != nil {
+		if ctx, err = s.Admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err != nil {
 			return nil, err
 		}
 	}
@@ -225,7 +225,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *request) ([]byte, error) {
 	}
 	// The body's time starts now, because admission may have waited, and a caller may wait for 100 Continue.
 	wire := http.NewResponseController(w)
-	_ = wire.SetReadDeadline(time.Now().Add(s.o.requestWithin))
+	_ = wire.SetReadDeadline(time.Now().Add(s.Options().RequestWithin))
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, s.o.MaxBody))
 	if err == nil { // otherwise HTTP/1.1 still tries to read the rest, and must give up
 		_ = wire.SetReadDeadline(time.Time{})
@@ -235,7 +235,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *request) ([]byte, error) {
 	case errors.As(err, &large):
 		return nil, tooLarge("the body has more than " + strconv.FormatInt(large.Limit, 10) + " bytes; send less at once")
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refuse(http.StatusRequestTimeout, core.CodeInvalid, "body", "the body did not arrive within %v", s.o.requestWithin)
+		return nil, refuse(http.StatusRequestTimeout, core.CodeInvalid, "body", "the body did not arrive within %v", s.Options().RequestWithin)
 	case err != nil:
 		return nil, core.Invalid("body", "the connection ended before the body was complete")
 	}
@@ -334,4 +334,4 @@ func (w *statusWriter) Write(p []byte) (int, error) {
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // clip keeps what a caller wrote from filling an answer.
-func clip(text string) string { return signing.Brief(text) }
+func clip(text string) string { return printable.Brief(text) }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/service"
@@ -62,8 +63,8 @@ func (i issuer) token(t *testing.T, subject string, ends time.Time, roles ...str
 
 func TestBearerTokens(t *testing.T) {
 	i := newIssuer(t)
-	st := newLoopbackSite(t, func(o *Options) {
-		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+	st := newLoopbackSite(t, func(o *settings) {
+		o.Gate = apitest.NewGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, apitest.Plenty)
 	})
 	for protocol, c := range map[string]*http.Client{http1: st.client(http1), http2: st.client(http2), http3: st.client(http3)} {
 		header := map[string]string{"Authorization": i.token(t, "alice", time.Now().Add(time.Minute), "mesh.read")}
@@ -84,8 +85,8 @@ func TestBearerTokens(t *testing.T) {
 func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		i := newIssuer(t)
-		st := newSite(t, withAPI, func(o *Options) {
-			o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+		st := newSite(t, withAPI, func(o *settings) {
+			o.Gate = apitest.NewGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, apitest.Plenty)
 		})
 		token := i.token(t, "bob", time.Now().Add(time.Minute))
 		for _, rt := range st.server.routes() {
@@ -113,8 +114,8 @@ func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
 // to whoever comes.
 func TestWhoIsAStranger(t *testing.T) {
 	i := newIssuer(t)
-	st := newLoopbackSite(t, func(o *Options) {
-		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+	st := newLoopbackSite(t, func(o *settings) {
+		o.Gate = apitest.NewGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, apitest.Plenty)
 	})
 	good := map[string]string{"Authorization": i.token(t, "alice", time.Now().Add(time.Minute), "mesh.read")}
 	bad := map[string]string{"Authorization": newIssuer(t).token(t, "alice", time.Now().Add(time.Minute), "mesh.read")}
@@ -122,7 +123,7 @@ func TestWhoIsAStranger(t *testing.T) {
 		st.do(st.client(protocol), http.MethodGet, "/healthz", nil, nil)
 		st.do(st.client(protocol), http.MethodGet, "/control/held", bad, nil)
 		st.do(st.client(protocol), http.MethodGet, "/control/held", good, nil)
-		st.do(st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleRead))), http.MethodGet, "/control/held", nil, nil)
+		st.do(st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleRead))), http.MethodGet, "/control/held", nil, nil)
 		if got := st.front.Stats(); got.Known != 2*(n+1) || got.Strangers != 2*(n+1) {
 			t.Errorf("%s: %+v, want %d of either", protocol, got, 2*(n+1))
 		}
@@ -133,8 +134,8 @@ func TestWhoIsAStranger(t *testing.T) {
 func TestAStreamEndsWithItsCredential(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		i := newIssuer(t)
-		st := newSite(t, func(o *Options) {
-			o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+		st := newSite(t, func(o *settings) {
+			o.Gate = apitest.NewGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, apitest.Plenty)
 		})
 		ends := time.Now().Add(2 * time.Second)
 		r := &reader{site: st, authorization: i.token(t, "alice", ends.Add(-access.Leeway), "mesh.read")}

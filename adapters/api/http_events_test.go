@@ -17,8 +17,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/service/streams"
@@ -40,7 +38,7 @@ type reader struct {
 func (st *site) connect(protocol string, query, lastID string) *reader {
 	st.t.Helper()
 	r := &reader{site: st, lastID: lastID}
-	r.open(st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleRead))), query)
+	r.open(st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleRead))), query)
 	return r
 }
 
@@ -157,18 +155,6 @@ func TestRenewalsAreToldWhenAsked(t *testing.T) {
 	})
 }
 
-// mesh writes one of each kind that is about no scope's leadership.
-func (st *site) mesh() {
-	st.node.Apply(&logpb.Command{Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{Replica: 1, MaxVersion: registry.ProtocolVersion,
-		Node: &logpb.Node{Name: "node-2", PeerAddress: "127.0.0.1:1"}}}})
-	st.node.Apply(&logpb.Command{Why: "kernel update", Actor: "ann", Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "m", Cordoned: true}}},
-		&logpb.Command{Kind: &logpb.Command_ReportSplitBrain{ReportSplitBrain: &logpb.ReportSplitBrain{Reports: []*logpb.SplitBrain{
-			{Scope: "a", MemberId: "m", Fence: 7, Reason: registry.SplitBrainTwoClaimants}, {MemberId: "gone", Reason: registry.SplitBrainLeaderGone},
-		}}}},
-		&logpb.Command{Why: "more room", Kind: &logpb.Command_MoveRegistrar{MoveRegistrar: &logpb.MoveRegistrar{To: "node-2"}}})
-	st.node.Declare("last")
-}
-
 // A stream of all scopes tells of members and nodes, with who and why; a stream of one scope
 // tells what may be wrong with that scope, and nothing of members and nodes.
 func TestStreamsTellOfMembersAndNodes(t *testing.T) {
@@ -178,7 +164,7 @@ func TestStreamsTellOfMembersAndNodes(t *testing.T) {
 		all, one := st.connect(http2, "", ""), st.connect(http2, "?scope=a", "")
 		all.want(t, "OBSERVED snapshot-end")
 		one.want(t, "OBSERVED snapshot-end")
-		st.mesh()
+		st.node.ChangeMesh()
 		if e := all.next(); e.Kind != "MEMBER_CORDONED" || e.LeaderID != "m" || e.Scope != "" || e.Why != "kernel update" || e.Reason != "cordon" || e.Token != nil {
 			t.Errorf("cordoned: %+v", e)
 		}
@@ -273,7 +259,7 @@ func TestGoneHistoryIsAResync(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		st := newSite(t)
 		st.node.Declare("job")
-		overrun(st.node)
+		st.node.Overrun()
 		st.node.Join("node-1")
 		r := st.connect(http2, "?scope=job", "2.1")
 		if e := r.next(); e.Kind != "OBSERVED" || e.Reason != core.ReasonResync || e.Transport != "HTTP/2.0" {
@@ -288,7 +274,7 @@ func TestGoneHistoryIsAResync(t *testing.T) {
 
 func TestSilentStreamGetsComments(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
+		st := newSite(t, func(o *settings) { o.Heartbeat = 5 * time.Millisecond })
 		r := st.connect(http2, "", "")
 		r.want(t, "OBSERVED snapshot-end")
 		for alive := 0; alive < 3; {
@@ -305,7 +291,7 @@ func TestSilentStreamGetsComments(t *testing.T) {
 // The deadline of one write must not end a stream that is silent after it.
 func TestSilenceOutlastsTheWriteDeadline(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
-		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Heartbeat = 200*time.Millisecond, 500*time.Millisecond })
+		st := newSiteFor(t, protocol, func(o *settings) { o.WriteTimeout, o.Heartbeat = 200*time.Millisecond, 500*time.Millisecond })
 		r := st.connect(protocol, "", "")
 		r.want(t, "OBSERVED snapshot-end")
 		for alive := 0; alive < 2; { // each heartbeat lies behind the deadline of the write before
@@ -323,7 +309,7 @@ func TestSilenceOutlastsTheWriteDeadline(t *testing.T) {
 
 func TestStreamsAreBounded(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.MaxStreams = 2 })
+		st := newSite(t, func(o *settings) { o.MaxStreams = 2 })
 		one := st.connect(http2, "", "")
 		st.connect(http1, "", "")
 		resp, text := st.get("/control/events/leadership")
@@ -332,7 +318,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 		one.close()
 		// The server learns of the end by itself.
-		poll.Until(t, "the slot of a reader that left is free", func() bool { return st.server.front.Streams().Count(telemetry.APISSE) < 2 })
+		poll.Until(t, "the slot of a reader that left is free", func() bool { return st.server.Streams().Count(telemetry.APISSE) < 2 })
 		st.connect(http2, "", "")
 	})
 }
@@ -342,7 +328,7 @@ func TestStreamsAreBounded(t *testing.T) {
 func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		log := &lines{}
-		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Logger = 6*time.Second, log.logger() })
+		st := newSiteFor(t, protocol, func(o *settings) { o.WriteTimeout, o.Logger = 6*time.Second, log.logger() })
 		stopped := st.connect(protocol, "", "")
 		live := st.connect(http2, "", "")
 		live.want(t, "OBSERVED snapshot-end")
@@ -359,7 +345,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 				written += int64(2 * len(ids))
 				time.Sleep(500 * time.Millisecond)
 			}
-			return st.server.front.Streams().Count(telemetry.APISSE) == 1
+			return st.server.Streams().Count(telemetry.APISSE) == 1
 		})
 		poll.Until(t, "the live reader has seen everything", func() bool { return seen.Load() == written })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 1`) {
@@ -376,7 +362,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 func TestAReaderThatLeavesIsNotCut(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		log := &lines{}
-		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Logger = time.Minute, log.logger() })
+		st := newSiteFor(t, protocol, func(o *settings) { o.WriteTimeout, o.Logger = time.Minute, log.logger() })
 		ids := make([]string, 500)
 		for i := range ids {
 			ids[i] = fmt.Sprintf("filler/%d/%s", i, strings.Repeat("x", 60))
@@ -387,7 +373,7 @@ func TestAReaderThatLeavesIsNotCut(t *testing.T) {
 			st.node.Retire(ids...)
 		}
 		r.close()
-		poll.Until(t, "the stream ends", func() bool { return st.server.front.Streams().Count(telemetry.APISSE) == 0 })
+		poll.Until(t, "the stream ends", func() bool { return st.server.Streams().Count(telemetry.APISSE) == 0 })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 0`) {
 			t.Error("a reader that left is counted as cut")
 		}
@@ -434,7 +420,7 @@ func (r *reader) drain() *atomic.Int64 {
 
 func TestStreamOfANodeWithoutTheClusterEnds(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
+		st := newSite(t, func(o *settings) { o.Heartbeat = 5 * time.Millisecond })
 		r := st.connect(http2, "", "")
 		r.want(t, "OBSERVED snapshot-end")
 		st.node.SetReady("no registrar")
@@ -518,6 +504,20 @@ func TestHeadOfAStreamLeavesItsConnectionFree(t *testing.T) {
 			if resp, _ := st.do(c, http.MethodHead, "/control/events/leadership", nil, nil); resp.StatusCode != http.StatusOK {
 				t.Fatalf("status %d", resp.StatusCode)
 			}
+		}
+	})
+}
+
+func TestServerSentEventsAnnounceTheirHeartbeat(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *settings) { o.Heartbeat = 7 * time.Second })
+		response, err := st.client(http2, st.readerCert()).Head(st.url + "/control/events/leadership")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if have := response.Header.Get(wire.HeartbeatHeader); have != "7000" {
+			t.Errorf("the header is %q", have)
 		}
 	})
 }

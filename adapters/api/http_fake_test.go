@@ -7,12 +7,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // fakeService answers every operation with what reply says, and keeps what it was asked.
 type fakeService struct {
-	unimplemented
+	apitest.Unimplemented
 
 	mu      sync.Mutex
 	reply   reply

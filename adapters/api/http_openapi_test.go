@@ -94,7 +94,7 @@ func TestTheDescriptionIsComplete(t *testing.T) {
 // Every described path is answered by what is described, through the whole stack.
 func TestWhatIsDescribedIsServed(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
+		st := newSite(t, func(o *settings) { o.web.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
 		for path, item := range openAPIDocument(t).Paths {
 			path = variable.ReplaceAllString(path, "7")
 			for method := range item {

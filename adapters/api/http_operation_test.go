@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/poll"
@@ -27,7 +28,7 @@ import (
 )
 
 func (st *site) admin() *http.Client {
-	return st.client(http2, st.pair(st.authority.IssueClient(transport.RoleAdmin)))
+	return st.client(http2, st.Pair(st.Authority.IssueClient(transport.RoleAdmin)))
 }
 
 // post sends JSON; more headers follow as name, value, name, value.
@@ -210,7 +211,7 @@ func TestRefusalsOfOperations(t *testing.T) {
 
 func TestANodeThatCannotServeNamesAnother(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) {
+		st := newSite(t, func(o *settings) {
 			o.Hint = func() map[string]string { return map[string]string{"node": "node-2", "http": "b:1"} }
 		})
 		for err, want := range map[error]string{
@@ -243,7 +244,7 @@ func TestASlowBodyIsCut(t *testing.T) {
 		st := newSiteFor(t, protocol, hurried)
 		body, stalled := io.Pipe()
 		go func() { _, _ = stalled.Write([]byte(`{"member`)) }()
-		c := st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleAdmin)))
+		c := st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleAdmin)))
 		resp, text := st.do(c, "POST", "/control/sessions", map[string]string{"Content-Type": "application/json"}, body)
 		if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusRequestTimeout || p.Field != "body" || !strings.Contains(p.Detail, "within 50ms") {
 			t.Errorf("%s: %d %s", protocol, resp.StatusCode, text)
@@ -262,7 +263,7 @@ func TestTheSlowBodyOfARefusedRequestIsCut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conn := tls.Client(plain, &tls.Config{RootCAs: st.roots(), ServerName: "node-1", NextProtos: []string{"http/1.1"}})
+			conn := tls.Client(plain, &tls.Config{RootCAs: st.Roots(), ServerName: "node-1", NextProtos: []string{"http/1.1"}})
 			_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
 			if _, err := fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{", begin); err != nil {
 				t.Fatal(err)
@@ -279,11 +280,11 @@ func TestTheSlowBodyOfARefusedRequestIsCut(t *testing.T) {
 func TestUnreadAnswersAreBounded(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		var limiter *access.Limiter
-		st := newSiteFor(t, protocol, func(o *Options) { limiter = o.Gate.Limiter })
+		st := newSiteFor(t, protocol, func(o *settings) { limiter = o.Gate.Limiter })
 		st.service.answer(func(context.Context, proto.Message) (proto.Message, error) {
 			return &controlpb.ListSessionsResponse{Cordoned: []string{strings.Repeat("x", access.MinUnread)}}, nil
 		})
-		c := st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleRead)))
+		c := st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleRead)))
 		list := func(want int) string {
 			resp, text := st.do(c, "GET", "/control/sessions", nil, nil)
 			if resp.StatusCode != want {
@@ -318,7 +319,7 @@ func TestAnOperationOutlastsTheDeadlineOfItsBody(t *testing.T) {
 				return &controlpb.TransferResponse{Revision: 5}, nil
 			}
 		})
-		c := st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleAdmin)))
+		c := st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleAdmin)))
 		resp, text := st.do(c, "POST", "/control/transfer", map[string]string{"Content-Type": "application/json"}, strings.NewReader(`{}`))
 		if resp.StatusCode != http.StatusOK || resp.Header.Get("Leadership-Transport") != protocol {
 			t.Errorf("%s: %d %s %s", protocol, resp.StatusCode, resp.Header, text)
@@ -330,7 +331,7 @@ func TestAnOperationOutlastsTheDeadlineOfItsBody(t *testing.T) {
 func TestEarlyDataChangesNothing(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		st := newSite(t)
-		pair := st.pair(st.authority.IssueClient(transport.RoleAdmin))
+		pair := st.Pair(st.Authority.IssueClient(transport.RoleAdmin))
 		for complete, want := range map[bool]int{false: http.StatusTooEarly, true: http.StatusOK} {
 			r := httptest.NewRequest(http.MethodPost, "/control/transfer", strings.NewReader(`{}`))
 			r.Header.Set("Content-Type", "application/json")
@@ -348,7 +349,7 @@ func TestEarlyDataChangesNothing(t *testing.T) {
 
 func TestKeys(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
+		st := newSite(t, func(o *settings) { o.web.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
 		resp, text := st.do(st.client(http2), "GET", "/control/keys", nil, nil)
 		if resp.StatusCode != http.StatusOK || text != `{"keys":[]}` || resp.Header.Get("Cache-Control") != "max-age=60" || resp.Header.Get("Content-Type") != "application/jwk-set+json" {
 			t.Errorf("%d %s %s", resp.StatusCode, resp.Header, text)
@@ -363,7 +364,7 @@ func TestKeys(t *testing.T) {
 func TestCallersAreLimited(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		few := access.Limits{RequestsPerSecond: 1, Burst: 3, StreamsPerCaller: 1, SessionsPerMember: 1}
-		st := newSite(t, func(o *Options) { o.Gate, o.Open = newGate(t, access.Options{}, few), []string{"metrics"} })
+		st := newSite(t, func(o *settings) { o.Gate, o.web.Open = apitest.NewGate(t, access.Options{}, few), []string{"metrics"} })
 		stream := st.connect(http2, "", "")
 		resp, text := st.get("/control/events/leadership")
 		if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusTooManyRequests || p.Code != "overloaded" || resp.Header.Get("Retry-After") == "" {
@@ -398,7 +399,7 @@ func TestCallersAreLimited(t *testing.T) {
 
 func TestAnonymousRead(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Gate = newGate(t, access.Options{AnonymousRead: true}, plenty) })
+		st := newSite(t, func(o *settings) { o.Gate = apitest.NewGate(t, access.Options{AnonymousRead: true}, apitest.Plenty) })
 		if resp, text := st.do(st.client(http2), "GET", "/control/scopes", nil, nil); resp.StatusCode != http.StatusOK {
 			t.Errorf("%d %s", resp.StatusCode, text)
 		}

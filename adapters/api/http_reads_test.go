@@ -16,7 +16,7 @@ import (
 )
 
 // withAPI serves the real operations on the site's node.
-func withAPI(o *Options) { o.operations = nil }
+func withAPI(o *settings) { o.Operations = nil }
 
 // leaders is the answer of /control/leaders to a client that has no schema.
 type leaders struct {
@@ -101,7 +101,7 @@ func TestAudit(t *testing.T) {
 
 func TestLinearizableReadWaitsAndGivesUp(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) {
+		st := newSite(t, func(o *settings) {
 			o.Window = 20 * time.Millisecond
 			withAPI(o)
 		})
@@ -129,10 +129,27 @@ func TestRetiredHistoryIsGone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		st := newSite(t, withAPI)
 		st.node.Declare("job")
-		overrun(st.node)
+		st.node.Overrun()
 		resp, text := st.get("/control/audit?after=1")
 		if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusGone || p.Field != "after" || !strings.Contains(p.Detail, "the oldest is ") {
 			t.Errorf("%d %s", resp.StatusCode, text)
+		}
+	})
+}
+
+func TestTheQueryOfAnExplanation(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, withAPI)
+		st.node.Wall = time.Date(1990, 1, 1, 12, 0, 0, 0, time.UTC).UnixNano()
+		st.node.Declare("job")
+		st.node.Join("a")
+		for query, want := range map[string]int{
+			"scope=job&at=1990-01-01T12:03:00Z": 200, "": 400, "scope=job/*": 400, "scope=job&at=9999-01-01T00:00:00Z": 400,
+			"scope=job&at=noon": 400, "scope=other": 404, "scope=other&at=1990-01-01T12:03:00Z": 404,
+		} {
+			if resp, text := st.get("/control/explain?" + query); resp.StatusCode != want {
+				t.Errorf("%s: got %d %s, want %d", query, resp.StatusCode, text, want)
+			}
 		}
 	})
 }

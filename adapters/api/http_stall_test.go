@@ -21,7 +21,7 @@ import (
 const leasesPath = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 
 // shortWrites makes the time for an answer shorter than the time for a body.
-func shortWrites(o *Options) { o.WriteTimeout = 100 * time.Millisecond }
+func shortWrites(o *settings) { o.WriteTimeout = 100 * time.Millisecond }
 
 // stall sends the start of a request over HTTP/1.1, and returns the final status. The node must close the connection in time.
 func (st *site) stall(request string) int {
@@ -31,8 +31,8 @@ func (st *site) stall(request string) int {
 		st.t.Fatal(err)
 	}
 	conn := tls.Client(plain, &tls.Config{
-		RootCAs: st.roots(), ServerName: "node-1", NextProtos: []string{"http/1.1"},
-		Certificates: []tls.Certificate{st.pair(st.authority.IssueClient(transport.RoleAdmin))},
+		RootCAs: st.Roots(), ServerName: "node-1", NextProtos: []string{"http/1.1"},
+		Certificates: []tls.Certificate{st.Pair(st.Authority.IssueClient(transport.RoleAdmin))},
 	})
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(readTimeout + time.Second))
@@ -57,7 +57,7 @@ func (st *site) stall(request string) int {
 func TestAStalledBodyGetsAnAnswerAndLosesItsConnection(t *testing.T) {
 	const json = " HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, shortWrites, func(o *Options) { o.MaxBody = 200 })
+		st := newSite(t, shortWrites, func(o *settings) { o.web.MaxBody = 200 })
 		heads := map[string]int{
 			"POST " + leasesPath + json:          http.StatusRequestTimeout,
 			"PUT " + leasesPath + "/a" + json:    http.StatusRequestTimeout,
@@ -96,7 +96,7 @@ func TestAStalledBodyGetsAnAnswerAndLosesItsConnection(t *testing.T) {
 func TestAStalledBodyGets408OverEachProtocol(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		st := newSiteFor(t, protocol, shortWrites)
-		c := st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleAdmin)))
+		c := st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleAdmin)))
 		for _, path := range []string{"/control/transfer", leasesPath} {
 			body, stalled := io.Pipe()
 			go func() { _, _ = io.WriteString(stalled, "{") }()
@@ -124,7 +124,7 @@ func TestALongCallOutlastsTheReadTimeout(t *testing.T) {
 			}
 			return &controlpb.ListSessionsResponse{}, nil
 		})
-		c := st.client(protocol, st.pair(st.authority.IssueClient(transport.RoleAdmin)))
+		c := st.client(protocol, st.Pair(st.Authority.IssueClient(transport.RoleAdmin)))
 		for _, call := range [][3]string{{"GET", "/control/sessions"}, {"POST", "/control/transfer"}, {"POST", "/control/transfer", "{}"}} {
 			resp, text := st.do(c, call[0], call[1], map[string]string{"Content-Type": "application/json"}, strings.NewReader(call[2]))
 			if resp.StatusCode != http.StatusOK {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -18,6 +17,8 @@ import (
 	"github.com/quic-go/quic-go"
 	quic3 "github.com/quic-go/quic-go/http3"
 	"github.com/quic-go/quic-go/testutils/simnet"
+	"go.uber.org/goleak"
+	"google.golang.org/grpc"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api/apitest"
@@ -26,12 +27,14 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire"
 )
 
 // site is a node whose API is served over TLS.
 type site struct {
-	pki
+	apitest.PKI
+	t       *testing.T
 	node    *apitest.Node
 	metrics *telemetry.Metrics
 	service *fakeService
@@ -44,18 +47,24 @@ type site struct {
 	dialQUIC func(context.Context, string, *tls.Config, *quic.Config) (*quic.Conn, error) // nil uses a real socket
 }
 
+// settings are what a test may change before its site is served.
+type settings struct {
+	service.Options
+	web Options
+}
+
 // newSite serves a node on a network in memory, without HTTP/3. change may adjust the options before.
-func newSite(t *testing.T, change ...func(*Options)) *site {
+func newSite(t *testing.T, change ...func(*settings)) *site {
 	t.Helper()
 	return newSiteFor(t, http2, change...)
 }
 
 // newSiteFor is like newSite, but also serves HTTP/3 if that is the protocol.
-func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
+func newSiteFor(t *testing.T, protocol string, change ...func(*settings)) *site {
 	t.Helper()
 	st := newSiteWithoutHTTP(t, change...)
-	st.dialTCP = st.network.Transport("caller").DialContext
-	handler := st.listen(&transport.Dual{TCP: st.network.Listen("node-1:7411")})
+	st.dialTCP = st.Network.Transport("caller").DialContext
+	handler := st.listen(&transport.Dual{TCP: st.Network.Listen("node-1:7411")})
 	if protocol == http3 {
 		st.serveQUIC(handler)
 	}
@@ -64,7 +73,7 @@ func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
 
 // newLoopbackSite lets the front serve every protocol on a real port. Its tests run in real time, so they must not set
 // short deadlines.
-func newLoopbackSite(t *testing.T, change ...func(*Options)) *site {
+func newLoopbackSite(t *testing.T, change ...func(*settings)) *site {
 	t.Helper()
 	st := newSiteWithoutHTTP(t, change...)
 	port, err := transport.ListenDual("127.0.0.1:0")
@@ -75,19 +84,20 @@ func newLoopbackSite(t *testing.T, change ...func(*Options)) *site {
 	return st
 }
 
-func newSiteWithoutHTTP(t *testing.T, change ...func(*Options)) *site {
+func newSiteWithoutHTTP(t *testing.T, change ...func(*settings)) *site {
 	t.Helper()
-	st := &site{pki: newPKI(t), node: apitest.New(t), service: &fakeService{}}
+	st := &site{PKI: apitest.NewPKI(t), t: t, node: apitest.New(t), service: &fakeService{}}
 	logger := slog.New(slog.DiscardHandler)
 	st.metrics = telemetry.NewMetrics(telemetry.Options{Logger: logger, LeaderSeries: 10, View: st.node.View})
-	o := Options{Source: st.node, operations: st.service, Gate: newGate(t, access.Options{}, plenty),
-		Metrics: st.metrics, Logger: logger, boottime: func() int64 { return 1_000_000 }, MaxBody: 64 << 10,
-		MaxStreams: 8, WriteTimeout: time.Minute, Heartbeat: time.Minute, Window: time.Second}
+	o := settings{web: Options{Metrics: st.metrics, boottime: func() int64 { return 1_000_000 }}, Options: service.Options{
+		Source: st.node, Operations: st.service, Gate: apitest.NewGate(t, access.Options{}, apitest.Plenty), Metrics: st.metrics, Health: st.metrics.Health(),
+		Logger: logger, MaxStreams: 8, WriteTimeout: time.Minute, Heartbeat: time.Minute, Window: time.Second,
+	}}
 	for _, f := range change {
 		f(&o)
 	}
-	st.server = New(o)
-	st.address = st.serveGRPC(st.server, "node-1")
+	st.server = New(service.New(o.Options), o.web)
+	st.address = st.ServeGRPC(st.server, "node-1")
 	var watching sync.WaitGroup
 	watching.Go(func() { st.server.WatchHealth(t.Context()) })
 	t.Cleanup(watching.Wait)
@@ -95,25 +105,7 @@ func newSiteWithoutHTTP(t *testing.T, change ...func(*Options)) *site {
 }
 
 // hurried gives a body little time, before anything is served.
-func hurried(o *Options) { o.requestWithin = 50 * time.Millisecond }
-
-// plenty is what no test reaches unmeant.
-var plenty = access.Limits{RequestsPerSecond: 1e6, Burst: 1e6, StreamsPerCaller: 100, SessionsPerMember: 1}
-
-func newGate(t *testing.T, o access.Options, l access.Limits) access.Gate {
-	t.Helper()
-	o.Cluster = "demo"
-	authenticator, err := access.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(authenticator.Close)
-	limiter, err := access.NewLimiter(l)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return access.Gate{Authenticator: authenticator, Limiter: limiter}
-}
+func hurried(o *settings) { o.RequestWithin = 50 * time.Millisecond }
 
 // serveQUIC serves HTTP/3 on a network in memory. The front cannot do that, because it needs a real UDP socket.
 func (st *site) serveQUIC(handler http.Handler) {
@@ -122,7 +114,7 @@ func (st *site) serveQUIC(handler http.Handler) {
 		return &quic.Transport{Conn: network.NewEndpoint(&net.UDPAddr{IP: net.IPv6loopback, Port: port}, simnet.NodeBiDiLinkSettings{Latency: time.Millisecond})}
 	}
 	node, caller := endpoint(7411), endpoint(1)
-	listener, err := node.ListenEarly(st.serverTLS("node-1", quic3.NextProtoH3), nil)
+	listener, err := node.ListenEarly(st.ServerTLS("node-1", quic3.NextProtoH3), nil)
 	if err != nil {
 		st.t.Fatal(err)
 	}
@@ -138,14 +130,11 @@ func (st *site) serveQUIC(handler http.Handler) {
 	})
 }
 
-// patient keeps connections in real time alive while the machine is busy or paused.
-var patient = transport.Limits{HandshakeTimeout: time.Minute, IdleTimeout: time.Minute, WriteTimeout: time.Minute}
-
 // listen starts the front, and returns the handler that it serves.
 func (st *site) listen(port *transport.Dual) http.Handler {
 	st.t.Helper()
 	server := st.server.HTTPServer()
-	front := transport.NewWebFront(server, transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1"), Limits: patient})
+	front := transport.NewWebFront(server, transport.FrontOptions{TLS: st.ServerTLS("node-1", "h2", "http/1.1"), Limits: apitest.Patient})
 	st.front = front
 	handler := server.Handler
 	done := make(chan error, 1)
@@ -182,7 +171,7 @@ func overEach(t *testing.T, f func(t *testing.T, protocol string)) {
 
 // client calls by one protocol, with the certificates given.
 func (st *site) client(proto string, certs ...tls.Certificate) *http.Client {
-	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: st.roots(), Certificates: certs}
+	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: st.Roots(), Certificates: certs}
 	// Small windows are soon full when a reader stops.
 	if proto == http3 {
 		tr := &quic3.Transport{TLSClientConfig: config, Dial: st.dialQUIC, QUICConfig: &quic.Config{HandshakeIdleTimeout: time.Minute, MaxIdleTimeout: time.Minute,
@@ -355,7 +344,7 @@ func TestANodeThatCannotVouchSaysSo(t *testing.T) {
 // A caller may do only what its role allows.
 func TestRoles(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) { o.Open = []string{"metrics"} })
+		st := newSite(t, func(o *settings) { o.web.Open = []string{"metrics"} })
 		foreign, err := transport.NewAuthority("other")
 		if err != nil {
 			t.Fatal(err)
@@ -369,16 +358,16 @@ func TestRoles(t *testing.T) {
 			}
 		}
 		for _, role := range []transport.Role{transport.RoleRead, transport.RoleOperate, transport.RoleAdmin} {
-			c := st.client(http2, st.pair(st.authority.IssueClient(role)))
+			c := st.client(http2, st.Pair(st.Authority.IssueClient(role)))
 			if resp, text := st.do(c, "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusOK {
 				t.Errorf("%s: %d %s", role, resp.StatusCode, text)
 			}
 		}
-		if resp, _ := st.do(st.client(http2, st.pair(st.authority.IssueNode("node-2"))), "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusForbidden {
+		if resp, _ := st.do(st.client(http2, st.Pair(st.Authority.IssueNode("node-2"))), "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusForbidden {
 			t.Errorf("a node: %d", resp.StatusCode)
 		}
 		wrong := st.client(http2)
-		pair := st.pair(foreign.IssueClient(transport.RoleAdmin))
+		pair := st.Pair(foreign.IssueClient(transport.RoleAdmin))
 		wrong.Transport.(*http.Transport).TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		if resp, err := wrong.Get(st.url + "/control/leaders"); err == nil {
 			_ = resp.Body.Close()
@@ -403,14 +392,12 @@ func TestMetricsCountRequests(t *testing.T) {
 	})
 }
 
-// overrun writes more records than are kept.
-func overrun(n *apitest.Node) {
-	ids := make([]string, 1000)
-	for i := range ids {
-		ids[i] = fmt.Sprintf("filler/%d", i)
-	}
-	for range core.MaxHistory/(2*len(ids)) + 2 {
-		n.Declare(ids...)
-		n.Retire(ids...)
-	}
+func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn {
+	return st.DialGRPC(st.address, certs)
 }
+
+func (st *site) readerCert() tls.Certificate {
+	return st.Pair(st.Authority.IssueClient(transport.RoleRead))
+}
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/host"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -24,6 +24,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // forgetful is a log that keeps nothing: no node of these tests restarts.
@@ -34,18 +35,15 @@ func (forgetful) Prepare(*raftpb.Snapshot) error { return nil }
 
 // world is a node whose HTTP API is served over TLS.
 type world struct {
-	t         *testing.T
-	authority *transport.Authority
-	network   *virtual.Network
-	url       string
-	node      *host.Host
-	access    *access.Authenticator
+	t *testing.T
+	apitest.PKI
+	url    string
+	node   *host.Host
+	access *access.Authenticator
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	authority, err := transport.NewAuthority("demo")
-	must(t, err)
 	node, err := host.New(host.Options{Log: forgetful{}, Clock: virtual.Clock[core.Time]{}, Send: func([]log.Message) {}, Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "demo",
 		CountFromOne:    true,
 		ElectionTimeout: 100 * time.Millisecond, HeartbeatInterval: 20 * time.Millisecond, RebalanceInterval: -1, MaxElectionWindow: 3 * time.Second}})
@@ -62,14 +60,12 @@ func newWorld(t *testing.T) *world {
 	must(t, err)
 	limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1000, Burst: 1000, StreamsPerCaller: 10, SessionsPerMember: 10})
 	must(t, err)
-	server := api.New(api.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (api.Attachment, error) { return node.Attach(d) },
+	server := api.New(service.New(service.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (service.Attachment, error) { return node.Attach(d) },
 		Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1",
-		Window: 3 * time.Second, WriteTimeout: time.Second, Heartbeat: time.Second})
-	w := &world{t: t, authority: authority, node: node, access: authenticator, network: virtual.NewNetwork(0), url: "https://node-1:7411"}
-	front := &http.Server{Handler: server.Handler(), TLSConfig: &tls.Config{
-		Certificates: []tls.Certificate{w.pair(authority.IssueNode("node-1", "node-1"))}, ClientAuth: tls.VerifyClientCertIfGiven,
-		ClientCAs: w.roots(), MinVersion: tls.VersionTLS13}}
-	listener, served := w.network.Listen("node-1:7411"), make(chan error, 1)
+		Window: 3 * time.Second, WriteTimeout: time.Second, Heartbeat: time.Second}), api.Options{})
+	w := &world{t: t, PKI: apitest.NewPKI(t), node: node, access: authenticator, url: "https://node-1:7411"}
+	front := &http.Server{Handler: server.Handler(), TLSConfig: w.ServerTLS("node-1")}
+	listener, served := w.Network.Listen("node-1:7411"), make(chan error, 1)
 	go func() { served <- front.ServeTLS(listener, "", "") }()
 	t.Cleanup(func() {
 		server.EndStreams()
@@ -77,7 +73,7 @@ func newWorld(t *testing.T) *world {
 		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
 			t.Error(err)
 		}
-		w.network.Close()
+		w.Network.Close()
 		stop()
 		<-ran
 		authenticator.Close()
@@ -93,20 +89,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-func (w *world) pair(p transport.Pair, err error) tls.Certificate {
-	w.t.Helper()
-	must(w.t, err)
-	cert, err := tls.X509KeyPair(p.Cert, p.Key)
-	must(w.t, err)
-	return cert
-}
-
-func (w *world) roots() *x509.CertPool {
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(w.authority.CertPEM())
-	return pool
 }
 
 // until waits for a state of the registry.
@@ -134,20 +116,20 @@ type process struct {
 }
 
 func (w *world) process(certs ...tls.Certificate) *process {
-	transport := w.network.Transport("elector")
-	transport.ForceAttemptHTTP2, transport.TLSClientConfig = true, &tls.Config{RootCAs: w.roots(), Certificates: certs}
+	transport := w.Network.Transport("elector")
+	transport.ForceAttemptHTTP2, transport.TLSClientConfig = true, &tls.Config{RootCAs: w.Roots(), Certificates: certs}
 	w.t.Cleanup(transport.CloseIdleConnections)
 	return &process{w, &http.Client{Transport: transport, Timeout: 20 * time.Second}}
 }
 
 func (w *world) member(name string) *process {
 	w.t.Helper()
-	return w.process(w.pair(w.authority.IssueMember(name)))
+	return w.process(w.Pair(w.Authority.IssueMember(name)))
 }
 
 func (w *world) client(role transport.Role) *process {
 	w.t.Helper()
-	return w.process(w.pair(w.authority.IssueClient(role)))
+	return w.process(w.Pair(w.Authority.IssueClient(role)))
 }
 
 // lease is what electors read of a Lease, or of the Status that refuses it.

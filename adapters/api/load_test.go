@@ -7,17 +7,22 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/bulk"
+	"github.com/omnirelay/leadership/internal/inprocess"
 )
 
 func TestOnlyAuthenticatedReadersSeeTheBusiestCallers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t, func(o *Options) {
-			o.Gate, o.Open, o.operations = newGate(t, access.Options{AnonymousRead: true}, plenty), []string{"metrics"}, nil
+		st := newSite(t, func(o *settings) {
+			o.Gate, o.web.Open, o.Operations = apitest.NewGate(t, access.Options{AnonymousRead: true}, apitest.Plenty), []string{"metrics"}, nil
 		})
-		ctx := st.server.front.Queue().Context(t.Context(), "greedy\"\n\xff", time.Second)
-		if err := bulk.Acquire(ctx, bulk.Lists); err != nil {
+		ctx, err := st.server.Admit(access.WithCaller(t.Context(), inprocess.Caller("greedy\"\n\xff", "")), access.Evidence{}, false)
+		if err == nil {
+			err = bulk.Acquire(ctx, bulk.Lists)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)

@@ -22,8 +22,8 @@ import (
 func (s *Server) held(w http.ResponseWriter, _ *request) error {
 	// Read before the holdings: their ends are then told too early, never too late.
 	boottime := s.o.boottime()
-	now, held := s.o.Source.Held()
-	writeJSON(w, http.StatusOK, wire.HeldOf(s.o.Source.MemberID(), held, now, boottime))
+	now, held := s.Options().Source.Held()
+	writeJSON(w, http.StatusOK, wire.HeldOf(s.Options().Source.MemberID(), held, now, boottime))
 	return nil
 }
 
@@ -35,14 +35,14 @@ func (s *Server) alive(w http.ResponseWriter, _ *request) error {
 
 // ready tells that this node can vouch for its copy, or why not.
 func (s *Server) ready(w http.ResponseWriter, _ *request) error {
-	if s.front.Dismissed() {
+	if s.Dismissed() {
 		return streams.ErrClosing
 	}
-	if err := stream.Doubt(s.o.Source); err != nil { // unlike read, it answers while the loop holds the registry
+	if err := stream.Doubt(s.Options().Source); err != nil { // unlike read, it answers while the loop holds the registry
 		return err
 	}
 	var answer map[string]any
-	err := s.front.Read(func(g *registry.Registry, st replica.Status) {
+	err := s.Read(func(g *registry.Registry, st replica.Status) {
 		answer = map[string]any{"status": "ready", "revision": g.Revision(), "registrar": st.IsRegistrar}
 	})
 	if err != nil {
@@ -99,6 +99,6 @@ func (s *Server) verdict(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, health.AdvisorFor(r.Context()).Judge([]health.View{{Name: s.o.NodeID, Status: status}}, time.Now()))
+	writeJSON(w, http.StatusOK, health.Advisor{Flags: s.o.Flags}.Judge([]health.View{{Name: s.Options().NodeID, Status: status}}, time.Now()))
 	return nil
 }

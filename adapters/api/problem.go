@@ -37,7 +37,7 @@ func (s *Server) writeProblem(w *statusWriter, req *http.Request, rt route, err 
 	if service.OfContext(err) {
 		err = core.Refuse(core.CodeUnavailable, "the request timed out; the outcome is unknown, so retry with the same requestId")
 	}
-	r, header := s.front.RefusalOf(req.URL.Path, err), w.Header()
+	r, header := s.RefusalOf(service.APIHTTP, req.URL.Path, err), w.Header()
 	problem := wire.ProblemOf(r.Problem, req.URL.Path)
 	problem.Status = cmp.Or(r.Status, problem.Status)
 	maps.Copy(header, r.Header)

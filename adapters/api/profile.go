@@ -53,8 +53,8 @@ func (s *Server) recorded(slot *sync.Mutex, record func(context.Context, io.Writ
 		duration := time.Duration(seconds) * time.Second
 		ctx, cancel := context.WithTimeout(r.Context(), duration)
 		defer cancel()
-		defer context.AfterFunc(s.front.Life(), cancel)() // a node that stops sends what it has recorded
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(duration + s.o.Window + s.o.WriteTimeout))
+		defer context.AfterFunc(s.Life(), cancel)() // a node that stops sends what it has recorded
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(duration + s.Options().Window + s.Options().WriteTimeout))
 		return s.sendProfile(w, r, slot, func(out io.Writer) error { return record(ctx, out) })
 	}
 }
@@ -77,7 +77,7 @@ func (s *Server) sendProfile(w http.ResponseWriter, r *request, slot *sync.Mutex
 		return service.Later(core.CodeOverloaded, time.Second, "this node is taking another profile; try again when it has finished")
 	}
 	defer slot.Unlock()
-	s.o.Logger.Info("taking a profile", "path", r.URL.Path, "caller", access.CallerFrom(r.Context()).Name)
+	s.Options().Logger.Info("taking a profile", "path", r.URL.Path, "caller", access.CallerFrom(r.Context()).Name)
 	var profile bytes.Buffer
 	if err := write(&profile); err != nil {
 		return err

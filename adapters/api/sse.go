@@ -31,7 +31,7 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := s.front.AdmitStream(r.Context(), streams.APISSE)
+	release, err := s.AdmitStream(r.Context(), streams.APISSE)
 	if err != nil {
 		return err
 	}
@@ -43,16 +43,16 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 		first = append(fmt.Appendf(nil, "id: %s\n", resume), first...)
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set(wire.HeartbeatHeader, streams.Milliseconds(s.o.Heartbeat))
+	w.Header().Set(wire.HeartbeatHeader, streams.Milliseconds(s.Options().Heartbeat))
 	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
 	who := &streams.Subscriber{API: streams.APISSE, Protocol: r.Proto, Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
-	return s.front.Streams().Admit(r.Context(), who, func(ctx context.Context) error {
+	return s.Streams().Admit(r.Context(), who, func(ctx context.Context) error {
 		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
 		if err := s.writeAndFlush(w, first); err != nil || r.Method == http.MethodHead {
 			return err
 		}
-		return s.front.Streams().SendEvents(ctx, who, func(items []registry.StreamItem) error {
+		return s.Streams().SendEvents(ctx, who, func(items []registry.StreamItem) error {
 			text, err := encodeSSE(who, items)
 			if err != nil {
 				return err
@@ -95,7 +95,7 @@ func encodeSSE(r *streams.Subscriber, items []registry.StreamItem) (text []byte,
 // writeAndFlush hands text to the reader, who is cut when that takes too long. Between
 // writes there is no deadline: HTTP/2 would reset an idle stream by it.
 func (s *Server) writeAndFlush(w http.ResponseWriter, text []byte) error {
-	conn, deadline := http.NewResponseController(w), time.Now().Add(s.o.WriteTimeout)
+	conn, deadline := http.NewResponseController(w), time.Now().Add(s.Options().WriteTimeout)
 	err := conn.SetWriteDeadline(deadline)
 	if errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("cannot stream on a connection without write deadlines: %w", err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/api/apitest"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/internal/service/streams"
 )
 
@@ -29,7 +31,7 @@ func (w *closingWriter) Write(p []byte) (int, error)      { return len(p), w.cal
 func (w *closingWriter) FlushError() error                { return w.call() }
 
 func TestAReaderCanLeaveAtEachStepOfAWrite(t *testing.T) {
-	s := &Server{o: Options{WriteTimeout: time.Hour}}
+	s := New(service.New(service.Options{Source: apitest.New(t), WriteTimeout: time.Hour}), Options{})
 	for calls, want := range []error{streams.ErrLeft, streams.ErrLeft, streams.ErrLeft, streams.ErrLeft, nil} {
 		if err := s.writeAndFlush(&closingWriter{calls: calls}, []byte("x")); !errors.Is(err, want) {
 			t.Errorf("a connection that closes after %d calls gives %v, want %v", calls, err, want)

@@ -8,9 +8,11 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on
@@ -34,23 +36,24 @@ func (n *Node) openFront() error {
 		return err
 	}
 	n.trust.authenticator.Store(f.gate.Authenticator)
-	o := api.Options{ // the limiter's quotas override the three limits here, and follow reloads
-		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
-		Gate: f.gate, Open: c.Control.Open, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
-		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, CertificateEnds: n.certificateEnds, Metrics: n.metrics, Logger: n.logger,
-		SessionsPerMember: c.Limits.SessionsPerMember, ScopesPerMember: c.Limits.ScopesPerMember, MaxStreams: math.MaxInt32, MaxBody: int64(c.Limits.RequestBytes),
+	o := service.Options{ // the limiter's quotas override the three limits here, and follow reloads
+		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (service.Attachment, error) { return n.host.Attach(deliver) },
+		Gate: f.gate, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
+		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, Metrics: n.metrics, Health: n.metrics.Health(), Logger: n.logger,
+		SessionsPerMember: c.Limits.SessionsPerMember, ScopesPerMember: c.Limits.ScopesPerMember, MaxStreams: math.MaxInt32,
 		IgnoreExits: !c.WitnessedExits, Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
 		OnCall: n.callers.Observe, ExpiringCertificates: n.expiringCertificates,
 	}
 	for _, p := range c.Peers {
 		o.Reserved = append(o.Reserved, p.ID)
 	}
+	web := api.Options{Open: c.Control.Open, CertificateEnds: n.certificateEnds, Settings: n.settings, MaxBody: int64(c.Limits.RequestBytes), Metrics: n.metrics}
 	if signer != nil {
-		o.Signer, o.Keys = signer, signer.PublicJSON
+		o.Signer, web.Keys = tokenSigner{signer}, signer.PublicJSON
 	}
 	f.audit = n.newAuditSource()
-	o.Audit, o.Settings, o.TrustProblems = f.audit, n.settings, n.trust.problems
-	f.api = api.New(o)
+	o.Audit, o.TrustProblems = f.audit, n.trust.problems
+	f.api = api.New(service.New(o), web)
 	limits := n.listenerLimits()
 	f.web = transport.NewWebFront(f.api.HTTPServer(), f.options(n, limits.http, "h2", "http/1.1"))
 	f.grpc = transport.NewGRPCFront(f.options(n, limits.grpc, "h2"), f.api.ServerOptions()...)
@@ -58,6 +61,11 @@ func (n *Node) openFront() error {
 	n.front = f
 	return nil
 }
+
+// tokenSigner is a [service.Signer].
+type tokenSigner struct{ *signing.Signer }
+
+func (s tokenSigner) Sign(t core.Token) (string, error) { return s.Signer.Sign(signing.ClaimsOf(t)) }
 
 // options of both listeners. Certificates are optional, so that a caller without one is
 // told so in words rather than by a broken connection.

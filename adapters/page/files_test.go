@@ -11,7 +11,7 @@ import (
 func TestThePageLoadsWhileNoNodeAnswers(t *testing.T) {
 	gone := node(t, "gone", http.StatusOK)
 	gone.Close()
-	handler := Proxy([]string{strings.TrimPrefix(gone.URL, "https://")}, func() *tls.Config { return nil })
+	handler := Proxy([]string{strings.TrimPrefix(gone.URL, "https://")}, nil, func() *tls.Config { return nil })
 	for path, want := range map[string]string{"/": "text/html", "/page.css": "text/css", "/key.js": "javascript", "/types.d.ts": ""} {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))

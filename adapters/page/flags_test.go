@@ -20,9 +20,9 @@ func TestThePagesCommandsReachItsRegistry(t *testing.T) {
 	defer node.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(node.Certificate())
-	proxy := Proxy([]string{node.Listener.Addr().String()}, func() *tls.Config { return &tls.Config{RootCAs: roots} })
+	proxy := Proxy([]string{node.Listener.Addr().String()}, []string{"--cluster", "/srv/a b"}, func() *tls.Config { return &tls.Config{RootCAs: roots} })
 	w := httptest.NewRecorder()
-	WithFlags(proxy, "--cluster", "/srv/a b").ServeHTTP(w, httptest.NewRequest(http.MethodGet, VerdictPath, nil))
+	proxy.ServeHTTP(w, httptest.NewRequest(http.MethodGet, VerdictPath, nil))
 	var verdict health.Verdict
 	if err := json.Unmarshal(w.Body.Bytes(), &verdict); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AddCert(good.Certificate())
 	address := func(s *httptest.Server) string { return strings.TrimPrefix(s.URL, "https://") }
-	handler := Proxy([]string{address(gone), address(unsure), address(good)}, func() *tls.Config { return &tls.Config{RootCAs: roots} })
+	handler := Proxy([]string{address(gone), address(unsure), address(good)}, nil, func() *tls.Config { return &tls.Config{RootCAs: roots} })
 	gone.Close()
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		r := httptest.NewRequest(method, "http://localhost:7401/control/transfer", strings.NewReader("scope"))
@@ -41,7 +41,7 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 
 // A page of another site has a browser send requests here, or has its own name resolve to this machine.
 func TestOtherSitesAreRefused(t *testing.T) {
-	handler := onlyLocal(Proxy([]string{"127.0.0.1:1"}, nil))
+	handler := onlyLocal(Proxy([]string{"127.0.0.1:1"}, nil, nil))
 	for name, change := range map[string]func(r *http.Request){
 		"a request of its page": func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") },
 		"its name for us":       func(r *http.Request) { r.Host = "evil.example:7401" },

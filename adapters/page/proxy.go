@@ -23,10 +23,11 @@ const perNode = 3 * time.Second
 const maxBody = 1 << 20
 
 // Proxy forwards requests to the first of nodes (host:port) that answers. It calls config for each new connection, so
-// that renewed certificates take effect. The wrappers may add a bearer token.
-func Proxy(nodes []string, config func() *tls.Config, wrappers ...func(http.RoundTripper) http.RoundTripper) http.Handler {
+// that renewed certificates take effect. The wrappers may add a bearer token. The flags make the commands that the page
+// suggests reach this cluster, and must hold no password.
+func Proxy(nodes, flags []string, config func() *tls.Config, wrappers ...func(http.RoundTripper) http.RoundTripper) http.Handler {
 	resolve.Prefetch(nodes...)
-	cluster := &turns{nodes: nodes, base: &http.Transport{
+	cluster := &turns{nodes: nodes, flags: flags, base: &http.Transport{
 		ForceAttemptHTTP2: true, ResponseHeaderTimeout: perNode,
 		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			settings := cmp.Or(config(), &tls.Config{MinVersion: tls.VersionTLS13}).Clone()
@@ -62,6 +63,7 @@ func Proxy(nodes []string, config func() *tls.Config, wrappers ...func(http.Roun
 // turns asks one node after another, first the one that answered last.
 type turns struct {
 	nodes []string
+	flags []string // see [Proxy]
 	first atomic.Int64
 	base  http.RoundTripper
 }

@@ -23,13 +23,6 @@ const VerdictPath = "/verdict.json"
 // maxStatus limits a node's status, in bytes.
 const maxStatus = 4 << 20
 
-// WithFlags makes the commands that the page suggests reach the registry that it shows. The flags must hold no password.
-func WithFlags(next http.Handler, flags ...string) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(w, r.WithContext(health.WithFlags(r.Context(), flags)))
-	})
-}
-
 // serveVerdict asks every node, as "omnirelay status" does.
 func (t *turns) serveVerdict(w http.ResponseWriter, r *http.Request) {
 	var views []health.View
@@ -44,7 +37,7 @@ func (t *turns) serveVerdict(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_ = json.NewEncoder(w).Encode(health.AdvisorFor(r.Context()).Judge(views, time.Now())) // fails only if the browser has left
+	_ = json.NewEncoder(w).Encode(health.Advisor{Flags: t.flags}.Judge(views, time.Now())) // fails only if the browser has left
 }
 
 func (t *turns) readStatus(ctx context.Context, v *health.View) error {

@@ -153,7 +153,7 @@ var readers = map[string]func(*rapid.T, *asker, []health.View, time.Time) []stri
 	"the page": func(t *rapid.T, a *asker, views []health.View, now time.Time) (commands []string) {
 		var out bytes.Buffer
 		a.out = &out
-		advisor := health.AdvisorFor(health.WithFlags(t.Context(), a.givenFlags()))
+		advisor := health.Advisor{Flags: a.givenFlags()}
 		var verdict health.Verdict // as in status -o json
 		if err := a.printHealth(views, advisor.Judge(views, now)); err != nil || json.Unmarshal(out.Bytes(), &verdict) != nil {
 			t.Fatalf("%v: %s", err, &out)

@@ -27,6 +27,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 func TestMain(m *testing.M) {
@@ -90,12 +91,12 @@ func (s *site) serve() {
 	if err != nil {
 		s.tb.Fatal(err)
 	}
-	s.calls = api.New(api.Options{
+	s.calls = api.New(service.New(service.Options{
 		Source: s.node, Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1", Window: time.Second, Heartbeat: time.Second,
-		Attach: func(func(core.ReplicaMessage)) (api.Attachment, error) {
+		Attach: func(func(core.ReplicaMessage)) (service.Attachment, error) {
 			return nil, errors.New("this node has no loop that members could attach to")
 		},
-	})
+	}), api.Options{})
 }
 
 func serverTLS(tb testing.TB, authority *transport.Authority, node string) *tls.Config {

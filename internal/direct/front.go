@@ -83,12 +83,12 @@ func (c *Copy) Dial(endpoint string) (client.Conn, error) { return c.front.serve
 
 // API returns the options of the copy's API and its caller, for a program that also serves them over HTTP.
 func (c *Copy) API() (service.Options, access.Caller) {
-	return service.FrontOf(c.front.api).Options(), c.front.caller
+	return c.front.api.Options(), c.front.caller
 }
 
-// Status returns the copy's status for its metrics; see [service.Front.Status].
+// Status returns the copy's status for its metrics; see [service.Server.Status].
 func (c *Copy) Status(limit int) *controlpb.ReadStatusResponse {
-	return service.FrontOf(c.front.api).Status(limit)
+	return c.front.api.Status(limit)
 }
 
 // lazyTrail follows the stored audit trail from the first query on, which most copies never make.

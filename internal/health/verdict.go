@@ -39,7 +39,7 @@ type Verdict struct {
 	Notes []string `json:"notes"`
 	// Load has one line for each node that has recently had renewals or bulk work.
 	Load []string `json:"load,omitempty"`
-	// Flags are the quoted flags of [WithFlags], for the commands that the page writes itself.
+	// Flags are the quoted [Advisor.Flags], for the commands that the page writes itself.
 	Flags string `json:"flags,omitempty"`
 }
 
@@ -73,14 +73,15 @@ type Advisor struct {
 	// ClusterFile is the file that lists the nodes. If it is set, the advice names it when no node answers.
 	ClusterFile string
 
-	flags []string // see [AdvisorFor]
+	// Flags are the flags of omnirelay that select the registry, for the suggested commands. They must hold no password.
+	Flags []string
 	found findings // during a judgement
 }
 
 // Judge returns the verdict on the result of a [Survey]. A node without a view is judged by what the others report.
 func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	best := Freshest(views)
-	v := &Verdict{Cluster: best.GetClusterId(), At: now, Nodes: []Node{}, Troubles: []Trouble{}, Notes: []string{}, Flags: shellword.Join(a.flags...)}
+	v := &Verdict{Cluster: best.GetClusterId(), At: now, Nodes: []Node{}, Troubles: []Trouble{}, Notes: []string{}, Flags: shellword.Join(a.Flags...)}
 	v.Known = best != nil && best.GetStale() == ""
 	views = v.withoutRemoved(views, best)
 	if !a.OnlyNodes {

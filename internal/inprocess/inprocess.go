@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // Endpoint stands in for an address.
@@ -40,14 +40,8 @@ type Server struct {
 	server   *grpc.Server
 }
 
-// API is the public API: a service.Server, or an api.Server.
-type API interface {
-	ServerOptions() []grpc.ServerOption
-	Register(server *grpc.Server)
-}
-
 // New returns a server that takes every call to be the caller's.
-func New(a API, caller access.Caller) *Server {
+func New(a *service.Server, caller access.Caller) *Server {
 	// The API registers every method as a stream, so this covers unary calls too.
 	identify := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		return handle(server, &stream{s, access.WithCaller(s.Context(), caller)})
@@ -67,8 +61,8 @@ func (s *Server) Serve() {
 // Stop closes all connections, and waits until their calls have returned.
 func (s *Server) Stop() { s.server.Stop() }
 
-// Dial is a [client.Dialer].
-func (s *Server) Dial(endpoint string) (client.Conn, error) {
+// Dial opens a connection.
+func (s *Server) Dial(endpoint string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithStaticStreamWindowSize(bufferBytes), grpc.WithStaticConnWindowSize(windowBytes),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.listener.DialContext(ctx) }))

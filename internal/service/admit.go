@@ -13,10 +13,10 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// admit is where every call comes in, before its request is read. It counts the call, and returns a context that says
+// Admit is where every call comes in, before its request is read. It counts the call, and returns a context that says
 // who calls. Whoever gets past it may read, as every role does; what changes something asks for more, in command.go.
 // An open endpoint takes everybody for an anonymous reader.
-func (s *Server) admit(ctx context.Context, shown access.Evidence, open bool) (context.Context, error) {
+func (s *Server) Admit(ctx context.Context, shown access.Evidence, open bool) (context.Context, error) {
 	if open {
 		anyone := access.Anonymous(shown.Remote)
 		return s.queue.Context(access.WithCaller(ctx, anyone), anyone.Name, s.o.Window), s.o.Gate.Limiter.Request(anyone)
@@ -29,14 +29,11 @@ func (s *Server) admit(ctx context.Context, shown access.Evidence, open bool) (c
 	if s.o.OnCall != nil {
 		s.o.OnCall(ctx, caller, shown)
 	}
-	if caller.Member != "" && s.o.OnMemberCall != nil {
-		s.o.OnMemberCall(ctx, caller.Member, shown.TLS)
-	}
 	return s.queue.Context(ctx, caller.Name, s.o.Window), caller.MayRead()
 }
 
-// admitStream counts a stream as its caller's, until release.
-func (s *Server) admitStream(ctx context.Context, api string) (release func(), err error) {
+// AdmitStream counts a stream as its caller's, until release.
+func (s *Server) AdmitStream(ctx context.Context, api string) (release func(), err error) {
 	if release, err = s.o.Gate.Limiter.Stream(access.CallerFrom(ctx)); err != nil {
 		s.o.Metrics.StreamRefused(api)
 	}

@@ -20,7 +20,7 @@ import (
 
 // Assign places scopes for a coordinator, or removes assignments for an operator.
 func (s *Server) Assign(ctx context.Context, r *controlpb.AssignRequest) (*controlpb.AssignResponse, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	c, err := wire.AssignCommand(r)
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *Server) Assign(ctx context.Context, r *controlpb.AssignRequest) (*contr
 	if err := s.prepareAssign(ctx, c.GetAssign()); err != nil {
 		return nil, err
 	}
-	result, err := s.execute(ctx, access.CallerFrom(ctx), c)
+	result, err := s.Execute(ctx, access.CallerFrom(ctx), c)
 	if core.Code(result.GetCode()) == core.CodeStale {
 		stale := &core.StaleError{Scope: r.GetCoordinatorScope(), Fence: r.GetFenceToken(), Required: result.GetFence()}
 		return nil, &Refusal{Problem: core.AsRefusal(err), Stale: stale}
@@ -85,7 +85,7 @@ func (s *Server) checkCaughtUp(ctx context.Context, check func() error) error {
 	if check() == nil {
 		return nil
 	}
-	if err := s.barrier(ctx); err != nil {
+	if err := s.Barrier(ctx); err != nil {
 		return err
 	}
 	return check()
@@ -142,7 +142,7 @@ func (s *Server) ListAssignments(ctx context.Context, r *controlpb.ListAssignmen
 	answer := &controlpb.ListAssignmentsResponse{}
 	read := func(p part) (assignments []*controlpb.Assignment, next *string, err error) {
 		var found []registry.AssignmentStatus
-		err = s.read(func(g *registry.Registry, _ replica.Status) {
+		err = s.Read(func(g *registry.Registry, _ replica.Status) {
 			if p.first {
 				answer.Revision = g.Revision()
 			}

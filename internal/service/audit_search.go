@@ -21,7 +21,7 @@ func (s *Server) searchAudit(ctx context.Context, q auditquery.Query) (auditquer
 	if err := bulk.Acquire(ctx, bulk.Lists); err != nil {
 		return page, extent, err
 	}
-	err := s.read(func(g *registry.Registry, _ replica.Status) { page, extent = auditquery.SearchHistory(g.History(), q) })
+	err := s.Read(func(g *registry.Registry, _ replica.Status) { page, extent = auditquery.SearchHistory(g.History(), q) })
 	if bulk.Release(ctx); err != nil || s.o.Audit == nil || extent.First <= 1 {
 		return page, extent, err
 	}

@@ -27,7 +27,7 @@ func (s *Server) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (
 	defer release()
 	waiting, stop := context.WithTimeout(ctx, min(r.GetWait().AsDuration(), s.o.Window))
 	defer stop()
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	if _, err := s.live(ctx, caller, core.SessionID(r.GetSession())); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (s *Server) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (
 func (s *Server) awaitChange(waiting context.Context, r *controlpb.AwaitViewRequest) (changed bool, err error) {
 	for over := false; ; {
 		var revision uint64
-		err := s.read(func(g *registry.Registry, _ replica.Status) {
+		err := s.Read(func(g *registry.Registry, _ replica.Status) {
 			view, _ := g.View(core.SessionID(r.GetSession()), r.GetViewPosition())
 			revision, changed = g.Revision(), view != nil
 		})

@@ -20,7 +20,7 @@ import (
 
 // ofMember executes a command of a member.
 func ofMember[R any](ctx context.Context, s *Server, convert func(R) (*logpb.Command, error), r R) (*core.Result, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	caller, err := member(ctx)
 	if err != nil {
@@ -28,17 +28,17 @@ func ofMember[R any](ctx context.Context, s *Server, convert func(R) (*logpb.Com
 	}
 	c, err := convert(r)
 	if err == nil {
-		err = s.mayAsk(caller, c, func() error { return s.barrier(ctx) })
+		err = s.mayAsk(caller, c, func() error { return s.Barrier(ctx) })
 	}
 	if err != nil {
 		return nil, err
 	}
-	return s.execute(ctx, caller, c)
+	return s.Execute(ctx, caller, c)
 }
 
 // ofOperator executes a command of an operator or administrator.
 func ofOperator[R any](ctx context.Context, s *Server, may func(access.Caller) error, convert func(R) (*logpb.Command, error), r R) (*core.Result, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	caller := access.CallerFrom(ctx)
 	if err := may(caller); err != nil {
@@ -48,11 +48,11 @@ func ofOperator[R any](ctx context.Context, s *Server, may func(access.Caller) e
 	if err != nil {
 		return nil, err
 	}
-	return s.execute(ctx, caller, c)
+	return s.Execute(ctx, caller, c)
 }
 
-// execute has a command executed.
-func (s *Server) execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
+// Execute has a command executed.
+func (s *Server) Execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
 	s.complete(c, caller)
 	if err := s.checkShare(c); err != nil {
 		return nil, err
@@ -128,8 +128,8 @@ func (s *Server) do(ctx context.Context, c *logpb.Command) (*core.Result, error)
 	return result, outcome(ctx, err)
 }
 
-// bounded gives a call the node's window, if its caller did not give it less.
-func (s *Server) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// Bounded gives a call the node's window, if its caller did not give it less.
+func (s *Server) Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.o.Window, &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
 		"no registrar answered within %v; the outcome is unknown, so retry with the same request id", s.o.Window)})
 }
@@ -144,7 +144,7 @@ func outcome(ctx context.Context, err error) error {
 	return err
 }
 
-// barrier waits until the copy holds all that was acknowledged before.
-func (s *Server) barrier(ctx context.Context) error {
+// Barrier waits until the copy holds all that was acknowledged before.
+func (s *Server) Barrier(ctx context.Context) error {
 	return outcome(ctx, s.o.Source.ReadBarrier(ctx))
 }

@@ -13,7 +13,7 @@ import (
 // A retry that comes too late to be recognized is refused, and told what to do.
 func TestTooOldSaysWhichBaseIsGood(t *testing.T) {
 	s := &Server{o: Options{Source: forgotten{}}}
-	_, err := s.execute(context.Background(), access.Caller{Name: "n"}, &logpb.Command{RequestId: "r", Base: 3})
+	_, err := s.Execute(context.Background(), access.Caller{Name: "n"}, &logpb.Command{RequestId: "r", Base: 3})
 	if err == nil || !strings.Contains(err.Error(), ": 77") {
 		t.Errorf("got %v", err)
 	}

@@ -47,7 +47,7 @@ func (s *Server) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitReques
 	if err := s.prepareRead(ctx, "", r.GetLinearizable()); err != nil {
 		return nil, err
 	}
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
 		answer = explain.Wait(g, r.GetScope(), core.SessionID(r.GetSession()))
 	})
 	return answer, err
@@ -56,7 +56,7 @@ func (s *Server) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitReques
 // explainNode is an [explain.Node]. As methods of the server, these would become public.
 type explainNode struct{ s *Server }
 
-func (n explainNode) Read(f func(*registry.Registry, replica.Status)) error { return n.s.read(f) }
+func (n explainNode) Read(f func(*registry.Registry, replica.Status)) error { return n.s.Read(f) }
 func (n explainNode) ExpiresAt(session core.SessionID) int64                { return n.s.o.Source.ExpiresAt(session) }
 
 func (n explainNode) Details(g *registry.Registry, scope registry.ScopeStatus) explain.Details {

@@ -32,10 +32,19 @@ func (s *Server) Register(server *grpc.Server) {
 	controlpb.RegisterLeadershipControlServiceServer(closed, s)
 	controlpb.RegisterLeadershipRouteServiceServer(closed, s.streams)
 	for _, service := range Schema {
-		closed.RegisterService(service, s.o.Operations)
+		closed.RegisterService(service, s.Operations())
 	}
 	controlpb.RegisterLeadershipWitnessServiceServer(open, s)
 	healthpb.RegisterHealthServer(open, s.health)
+}
+
+// WithoutCredentials returns a registrar for services that anyone may call, within the rate limit.
+func (s *Server) WithoutCredentials(server *grpc.Server) Registrar { return &door{server, s, true} }
+
+// Registrar registers gRPC services, and lists them.
+type Registrar interface {
+	grpc.ServiceRegistrar
+	GetServiceInfo() map[string]grpc.ServiceInfo
 }
 
 // door registers services whose calls are admitted first. open ones ask for no credential.
@@ -64,7 +73,7 @@ func (d *door) RegisterService(desc *grpc.ServiceDesc, impl any) {
 func (d *door) admitted(method string, handle func(impl any, c *calling) error) grpc.StreamHandler {
 	return func(impl any, stream grpc.ServerStream) error {
 		return d.api.statusOf(method, safely.Call(func() error {
-			ctx, err := d.api.admit(stream.Context(), evidence(stream.Context()), d.open)
+			ctx, err := d.api.Admit(stream.Context(), evidence(stream.Context()), d.open)
 			if err != nil {
 				return err
 			}
@@ -78,7 +87,7 @@ func (d *door) unary(m grpc.MethodDesc) func(any, *calling) error {
 	o := &d.api.o
 	return func(impl any, c *calling) error {
 		defer bulk.Release(c.ctx)
-		reply, err := m.Handler(impl, c.ctx, func(request any) error { return d.api.receive(c, request) }, nil)
+		reply, err := m.Handler(impl, c.ctx, func(request any) error { return d.api.Receive(c, request) }, nil)
 		if err == nil {
 			reply, err = encodeReply(reply.(proto.Message), access.CallerFrom(c.ctx), o.Gate.Limiter)
 		}
@@ -90,8 +99,8 @@ func (d *door) unary(m grpc.MethodDesc) func(any, *calling) error {
 	}
 }
 
-// receive reads the first message of a call.
-func (s *Server) receive(in grpc.ServerStream, request any) error {
+// Receive reads the first message of a call.
+func (s *Server) Receive(in grpc.ServerStream, request any) error {
 	select {
 	case err := <-safely.Go(func() error { return in.RecvMsg(request) }):
 		return err
@@ -102,7 +111,7 @@ func (s *Server) receive(in grpc.ServerStream, request any) error {
 
 func (d *door) streaming(handler grpc.StreamHandler) func(any, *calling) error {
 	return func(impl any, c *calling) error {
-		release, err := d.api.admitStream(c.ctx, streams.APIGRPC)
+		release, err := d.api.AdmitStream(c.ctx, streams.APIGRPC)
 		if err != nil {
 			return err
 		}

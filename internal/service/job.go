@@ -89,7 +89,7 @@ func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsRespon
 	}
 	var found []registry.JobStatus
 	var histories []registry.JobHistory
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
 		if p.first {
 			answer.Revision = g.Revision()
 		}

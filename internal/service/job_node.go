@@ -22,28 +22,19 @@ type JobSource interface {
 
 func (s *Server) newJobs() *jobs.Server {
 	direct, _ := s.o.Source.(jobs.Direct)
-	return jobs.New(jobNode{s}, jobCommands{s}, jobs.Options{
+	return jobs.New(s, s, jobs.Options{
 		Direct: direct, Changes: s.changes, Members: s.members, Window: s.o.Window, Epsilon: s.o.Epsilon, Clock: s.o.Clock,
 	})
 }
 
-// jobNode is a [jobs.Node]. As methods of the server, these would become public.
-type jobNode struct{ s *Server }
+// SessionLimit is part of [jobs.Node].
+func (s *Server) SessionLimit() int { return s.quotas().Sessions }
 
-func (n jobNode) View(f func(*registry.Registry, replica.Status))       { n.s.o.Source.View(f) }
-func (n jobNode) Read(f func(*registry.Registry, replica.Status)) error { return n.s.read(f) }
-func (n jobNode) Barrier(ctx context.Context) error                     { return n.s.barrier(ctx) }
-func (n jobNode) Outcome(ctx context.Context, err error) error          { return outcome(ctx, err) }
-func (n jobNode) SessionLimit() int                                     { return n.s.quotas().Sessions }
+// Outcome is part of [jobs.Node].
+func (*Server) Outcome(ctx context.Context, err error) error { return outcome(ctx, err) }
 
-func (n jobNode) Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return n.s.bounded(ctx)
-}
-
-// jobCommands implements [jobs.Commands].
-type jobCommands struct{ *Server }
-
-func (s jobCommands) Prepare(caller access.Caller, open *logpb.Command, others ...*logpb.Command) error {
+// Prepare is part of [jobs.Commands].
+func (s *Server) Prepare(caller access.Caller, open *logpb.Command, others ...*logpb.Command) error {
 	for _, c := range append([]*logpb.Command{open}, others...) {
 		if c == nil {
 			continue
@@ -59,11 +50,13 @@ func (s jobCommands) Prepare(caller access.Caller, open *logpb.Command, others .
 	return s.mayOpen(caller, open.GetOpenSession())
 }
 
-func (jobCommands) MayStand(caller access.Caller, stand *logpb.Stand) error {
+// MayStand is part of [jobs.Commands].
+func (*Server) MayStand(caller access.Caller, stand *logpb.Stand) error {
 	return mayStand(caller, stand)
 }
 
-func (s jobCommands) ExecutePrepared(ctx context.Context, caller access.Caller, member string, c *logpb.Command) (*core.Result, error) {
+// ExecutePrepared is part of [jobs.Commands].
+func (s *Server) ExecutePrepared(ctx context.Context, caller access.Caller, member string, c *logpb.Command) (*core.Result, error) {
 	if err := s.actAs(caller, member); err != nil {
 		return nil, err
 	}
@@ -71,15 +64,13 @@ func (s jobCommands) ExecutePrepared(ctx context.Context, caller access.Caller, 
 	return s.do(ctx, c)
 }
 
-func (s jobCommands) ExecuteAsMember(ctx context.Context, build func() (*logpb.Command, error)) (*core.Result, error) {
-	return ofMember(ctx, s.Server, func(struct{}) (*logpb.Command, error) { return build() }, struct{}{})
+// ExecuteAsMember is part of [jobs.Commands].
+func (s *Server) ExecuteAsMember(ctx context.Context, build func() (*logpb.Command, error)) (*core.Result, error) {
+	return ofMember(ctx, s, func(struct{}) (*logpb.Command, error) { return build() }, struct{}{})
 }
 
-func (s jobCommands) Execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
-	return s.execute(ctx, caller, c)
-}
-
-func (s jobCommands) HasOpened(caller access.Caller, r *controlpb.OpenSessionRequest) (has bool) {
+// HasOpened is part of [jobs.Commands].
+func (s *Server) HasOpened(caller access.Caller, r *controlpb.OpenSessionRequest) (has bool) {
 	if c, err := wire.OpenSessionCommand(r); err == nil {
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { has = g.Reply(logID(caller, c)).GetSession() != 0 })
 	}

@@ -34,13 +34,13 @@ func (s *Server) endingWaits(id core.SessionID, release func()) func() {
 }
 
 // Load reports the waits of renewals, and the bulk work.
-func (f Front) Load() load.Report { return f.s.meter.Report(f.s.queue.Stats()) }
+func (s *Server) Load() load.Report { return s.meter.Report(s.queue.Stats()) }
 
 func (s *Server) loadProto(ctx context.Context) *controlpb.NodeLoad {
 	if s.meter == nil {
 		return nil
 	}
-	r := FrontOf(s).Load()
+	r := s.Load()
 	p := &controlpb.NodeLoad{
 		Renewals: uint32(r.Recent.Count), LateRenewals: uint32(r.Recent.Late), LeasesAtRisk: r.Recent.AtRisk,
 		MeanRenewalWait: durationpb.New(r.Recent.Mean), LongestRenewalWait: durationpb.New(r.Recent.Longest),

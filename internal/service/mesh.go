@@ -30,7 +30,7 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 	gossip := s.gossiped()
 	answer := &controlpb.ListPeersResponse{Self: s.o.NodeID}
 	ids := []string{r.GetMemberId()}
-	err := s.read(func(g *registry.Registry, _ replica.Status) {
+	err := s.Read(func(g *registry.Registry, _ replica.Status) {
 		if answer.Revision = g.Revision(); r.GetMemberId() == "" {
 			ids = knownMembers(g, gossip)
 		}

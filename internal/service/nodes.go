@@ -15,7 +15,7 @@ import (
 // ListNodes tells which nodes keep the registry, and how far changes of them are.
 func (s *Server) ListNodes(context.Context, *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
 	answer := &controlpb.ListNodesResponse{Store: s.o.Store}
-	err := s.read(func(g *registry.Registry, st replica.Status) {
+	err := s.Read(func(g *registry.Registry, st replica.Status) {
 		answer.Revision, answer.Removed = g.Revision(), g.RemovedNodes()
 		for _, n := range g.Nodes() {
 			answer.Nodes = append(answer.Nodes, withReachability(nodeProto(n, &st), g))

@@ -15,7 +15,7 @@ import (
 const maxReplies = 4 * MaxStreamCommands
 
 // outbox is what waits to be sent to an attached member, and what of it is under way. It is
-// bounded however slowly the member reads: of acknowledgements only the latest of each
+// Bounded however slowly the member reads: of acknowledgements only the latest of each
 // session waits, and of a long view one part. Nothing here blocks.
 type outbox struct {
 	wake      chan struct{} // holds one token while there is something to take

@@ -56,7 +56,7 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 // selectSessions returns the sorted ids of the sessions that r asks for, and sets the revision in answer.
 func (s *Server) selectSessions(r *controlpb.ListProcessesRequest, scopes []string, answer *controlpb.ListProcessesResponse) (ids []core.SessionID, err error) {
 	var sessions []registry.SessionStatus
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
 		if answer.Revision = g.Revision(); r.GetScope() == "" {
 			sessions = g.Sessions()
 		} else {

@@ -30,7 +30,7 @@ func (s *Server) scopes(scope string, p part, led bool, look func(g *registry.Re
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.List() })
 		ids, next = pageOf(all.IDs(p.after, p.size+1, led), p.size)
 	}
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
 		for _, id := range ids {
 			if status, known := g.Scope(id); known {
 				found = append(found, status)
@@ -63,9 +63,9 @@ func (s *Server) prepareRead(ctx context.Context, scope string, linearizable boo
 	if !linearizable {
 		return nil
 	}
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
-	return s.barrier(ctx)
+	return s.Barrier(ctx)
 }
 
 // prepareList is like prepareRead. A list of all scopes then waits for a seat, so nothing after it may block.
@@ -164,7 +164,7 @@ func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsR
 	}
 	var found []registry.SessionStatus
 	var leads [][]string
-	err = s.read(func(g *registry.Registry, _ replica.Status) {
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
 		if p.first {
 			answer.Revision = g.Revision()
 		}

@@ -26,7 +26,7 @@ import (
 // scope, and those of earlier attempts count: a retry goes on where the first attempt
 // stopped, and all attempts together move no more than the limit.
 func (s *Server) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	caller := access.CallerFrom(ctx)
 	if err := caller.MayOperate(); err != nil {
@@ -39,7 +39,7 @@ func (s *Server) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (
 	if base.RequestId == "" {
 		base.RequestId = rand.Text()
 	}
-	if err := s.barrier(ctx); err != nil { // a plan of a copy that is behind moves what has moved
+	if err := s.Barrier(ctx); err != nil { // a plan of a copy that is behind moves what has moved
 		return nil, err
 	}
 	b := balancing{service: s, caller: caller, base: base, takers: map[string]core.SessionID{}}
@@ -87,7 +87,7 @@ const maxWeighed = 1 << 16
 // copied for it then, one at a time.
 func (s *Server) weigh(ctx context.Context, f func(*registry.Registry)) error {
 	var large bool
-	err := s.read(func(g *registry.Registry, _ replica.Status) {
+	err := s.Read(func(g *registry.Registry, _ replica.Status) {
 		sessions, scopes, _ := g.Count()
 		if large = sessions*scopes > s.o.MaxWeighed; !large {
 			f(g)
@@ -103,7 +103,7 @@ func (s *Server) weigh(ctx context.Context, f func(*registry.Registry)) error {
 	}
 	defer func() { <-s.weighing }()
 	var snapshot *logpb.State
-	err = s.read(func(g *registry.Registry, _ replica.Status) { snapshot = g.Snapshot() })
+	err = s.Read(func(g *registry.Registry, _ replica.Status) { snapshot = g.Snapshot() })
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/printable"
 	"github.com/omnirelay/leadership/internal/service/streams"
 	"github.com/omnirelay/leadership/wire"
 )
@@ -38,9 +38,9 @@ func Later(code core.Code, after time.Duration, format string, args ...any) *Ref
 // turnedAway names for the metrics the refusals that are not about what was asked.
 var turnedAway = map[core.Code]string{wire.CodeUnauthenticated: "unauthenticated", wire.CodeDenied: "forbidden", core.CodeOverloaded: "busy"}
 
-// refusalOf counts an error and says what its caller is told. An error that is no refusal goes to the log instead: it
+// RefusalOf counts an error and says what its caller is told. An error that is no refusal goes to the log instead: it
 // may tell more than a caller should know.
-func (s *Server) refusalOf(api, call string, err error) (r Refusal) {
+func (s *Server) RefusalOf(api, call string, err error) (r Refusal) {
 	if own, is := errors.AsType[*Refusal](err); is {
 		r = *own
 	} else if !errors.As(err, &r.Problem) {
@@ -72,7 +72,7 @@ func (s *Server) statusOf(method string, err error) error {
 	if OfContext(err) {
 		return status.FromContextError(err).Err()
 	}
-	r := s.refusalOf(streams.APIGRPC, method, err)
+	r := s.RefusalOf(streams.APIGRPC, method, err)
 	e := r.Problem
 	told := &wire.Refusal{Code: wire.GRPCCode(e), Text: e.Message, Reason: string(e.Code), Field: e.Field, After: r.After, Metadata: r.Elsewhere}
 	if e.Field != "" {
@@ -88,4 +88,4 @@ func (s *Server) statusOf(method string, err error) error {
 }
 
 // clip keeps what a caller wrote from filling an answer.
-func clip(text string) string { return signing.Brief(text) }
+func clip(text string) string { return printable.Brief(text) }

@@ -78,9 +78,9 @@ func (s *Server) checkRollback(caller access.Caller, m memory) {
 }
 
 func (s *Server) catchesUp() bool {
-	ctx, cancel := s.bounded(s.life)
+	ctx, cancel := s.Bounded(s.life)
 	defer cancel()
-	return s.barrier(ctx) == nil
+	return s.Barrier(ctx) == nil
 }
 
 // outlastsJump waits for an operator's fence jump that may be under way, and reports whether none has passed a number. Nodes that start with

@@ -32,7 +32,7 @@ func (s *Server) ListScopeCordons(ctx context.Context, r *controlpb.ListScopeCor
 		return nil, err
 	}
 	answer := &controlpb.ListScopeCordonsResponse{}
-	err := s.read(func(g *registry.Registry, _ replica.Status) {
+	err := s.Read(func(g *registry.Registry, _ replica.Status) {
 		answer.Revision = g.Revision()
 		for _, id := range g.CordonedScopes() {
 			if r.GetScope() == "" || core.MatchScope(r.GetScope(), id) {

@@ -18,7 +18,7 @@ func TestNoPasswordIsProposed(t *testing.T) {
 		resign := &logpb.Resign{Session: 1, Finished: []*logpb.RunOutcome{{Scope: "s", Fence: 1, Error: core.RunError(text)}}}
 		resign.GivenUp = []*logpb.Leadership{{Scope: "s", Fence: 1}}
 		c := &logpb.Command{RequestId: "r", Base: 1, Why: text, Kind: &logpb.Command_Resign{Resign: resign}}
-		_, _ = s.execute(t.Context(), access.Caller{Name: "n"}, c)
+		_, _ = s.Execute(t.Context(), access.Caller{Name: "n"}, c)
 		if err := registry.ValidateCommand(c); err != nil || strings.Contains(c.String(), "Z") {
 			t.Fatalf("%v: %v", c, err)
 		}

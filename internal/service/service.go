@@ -10,8 +10,8 @@
 package service
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"runtime"
 	"sync/atomic"
@@ -21,7 +21,6 @@ import (
 	grpchealth "google.golang.org/grpc/health"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
@@ -67,36 +66,61 @@ type Attachment interface {
 
 // Signer signs what a session leads.
 type Signer interface {
-	Sign(c signing.Claims) (token string, err error)
+	Sign(t core.Token) (signed string, err error)
 	// Life is how long a signed token is good for.
 	Life() time.Duration
 }
 
-// Options configure a [Server]. The fields that api.Options also has are described there.
+// Options configure a [Server]. The first five are required.
 type Options struct {
-	Source          Source
-	Attach          func(deliver func(core.ReplicaMessage)) (Attachment, error)
+	Source Source
+	// Attach connects a member to the replica. deliver is called on the node's loop.
+	Attach func(deliver func(core.ReplicaMessage)) (Attachment, error)
+	// Gate is what every call passes.
 	Gate            access.Gate
 	Cluster, NodeID string
 
-	Reserved     []string
-	Signer       Signer
-	Others       func() []string
-	Hint         func() map[string]string
-	Peers        func() []*controlpb.Peer
-	OnMemberCall func(ctx context.Context, member string, conn *tls.ConnectionState)
-	Audit        auditquery.Source
-	Store        string
-	Epsilon      core.Epsilon
-	IgnoreExits  bool
-	Logger       *slog.Logger
-
-	SessionsPerMember, ScopesPerMember, MaxStreams int
-	Window, WriteTimeout, Heartbeat                time.Duration
-
-	TrustProblems        func() []trust.Problem
-	OnCall               func(ctx context.Context, caller access.Caller, shown access.Evidence)
+	// Reserved are the member ids of the cluster's own nodes, beside those of the registry's table. No caller acts
+	// as one.
+	Reserved []string
+	// Signer signs tokens. If it is nil, none are signed.
+	Signer Signer
+	// Others are the gRPC addresses of other nodes, for members to go to. Hint names one node, as node, grpc and
+	// http, for a caller that this one cannot serve.
+	Others func() []string
+	Hint   func() map[string]string
+	// Peers are the members that this node's gossip sees, without what the registry says of them.
+	Peers func() []*controlpb.Peer
+	// OnCall is called when a call is admitted, with the evidence that its caller has shown. ctx ends with the call. It
+	// must not block, and may be nil.
+	OnCall func(ctx context.Context, caller access.Caller, shown access.Evidence)
+	// ExpiringCertificates returns the certificates in use that should have been renewed, in any order. It may be nil.
 	ExpiringCertificates func() []trust.Certificate
+	// TrustProblems returns where the node does not enforce what its files say. It may be nil.
+	TrustProblems func() []trust.Problem
+	// Audit is the stored audit trail. If it is nil, only the records in the registry's history are served.
+	Audit auditquery.Source
+	// Store is where the registry is kept: raft, etcd, postgres, redis or s3.
+	Store string
+	// Epsilon is the error allowed to clocks.
+	Epsilon core.Epsilon
+	// IgnoreExits refuses the reports of witnesses.
+	IgnoreExits bool
+
+	// SessionsPerMember limits the live sessions of one member, and ScopesPerMember the existing scopes that it
+	// has declared. The registry enforces both. 0 selects the default.
+	SessionsPerMember, ScopesPerMember int
+	// MaxStreams bounds the event streams over HTTP, and those over gRPC.
+	MaxStreams int
+	// Window is the longest that a call waits for a registrar.
+	Window time.Duration
+	// WriteTimeout is how long a reader may take for one batch before it is cut.
+	WriteTimeout time.Duration
+	// Heartbeat is how long an SSE stream may be silent, and half of how long an event stream lives on a node that
+	// may be stale.
+	Heartbeat time.Duration
+
+	Logger *slog.Logger
 
 	// Health remembers what a status cannot read from the registry. If it is nil, every status is that of a reader without a past.
 	Health *health.Watch
@@ -135,8 +159,7 @@ var Schema = []*grpc.ServiceDesc{
 	&controlpb.LeadershipShardService_ServiceDesc, &controlpb.LeadershipWaitService_ServiceDesc,
 }
 
-// Server answers the public API. It is safe for concurrent use. Its exported methods are public, because api.Server
-// embeds it.
+// Server answers the public API. It is safe for concurrent use.
 type Server struct {
 	controlpb.UnimplementedLeadershipControlServiceServer
 	controlpb.UnimplementedLeadershipMemberServiceServer
@@ -189,7 +212,6 @@ func New(o Options) *Server {
 	}
 	s.queue, s.changes = bulk.New(runtime.GOMAXPROCS(0)), notify.New(o.Source)
 	s.meter = s.newMeter()
-	core.DefaultTo[Operations](&s.o.Operations, s)
 	s.shares, s.rollbacks.reported = &sessionShares{}, map[string]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.members, s.dismiss = context.WithCancel(s.life)
@@ -197,6 +219,18 @@ func New(o Options) *Server {
 	s.setHealth()
 	return s
 }
+
+// Options returns the server's options, with their defaults.
+func (s *Server) Options() Options { return s.o }
+
+// Operations returns what answers the calls of [Schema]: the server itself, unless a test has replaced it.
+func (s *Server) Operations() Operations { return cmp.Or[Operations](s.o.Operations, s) }
+
+// Streams returns the server of event streams.
+func (s *Server) Streams() *streams.Server { return s.streams }
+
+// Life ends with [Server.EndStreams].
+func (s *Server) Life() context.Context { return s.life }
 
 // ifSet calls an optional function.
 func ifSet[T any](f func() T) (none T) {
@@ -209,14 +243,23 @@ func ifSet[T any](f func() T) (none T) {
 // DismissMembers sends members to other nodes. Call it before the node hands over, which readers should still see.
 func (s *Server) DismissMembers() { s.dismiss() }
 
+// Dismissed reports whether the server sends members to other nodes.
+func (s *Server) Dismissed() bool { return s.members.Err() != nil }
+
 // EndStreams ends all streams, refuses new ones and reports NOT_SERVING: a graceful stop of the listeners would wait for them.
 func (s *Server) EndStreams() {
 	s.end()
 	s.health.Shutdown()
 }
 
-// read calls f with this node's copy, or refuses because that may be behind without bound.
-func (s *Server) read(f func(g *registry.Registry, st replica.Status)) (err error) {
+// View calls f with this node's copy, even if that may be stale.
+func (s *Server) View(f func(g *registry.Registry, st replica.Status)) { s.o.Source.View(f) }
+
+// Changed returns a channel that is closed at the next change of this node's copy.
+func (s *Server) Changed() <-chan struct{} { return s.o.Source.Changed() }
+
+// Read calls f with this node's copy, or refuses because that may be behind without bound.
+func (s *Server) Read(f func(g *registry.Registry, st replica.Status)) (err error) {
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		if err = st.Doubt(); err == nil {
 			f(g, st)

@@ -57,7 +57,7 @@ func (s *Server) use(c access.Caller, id core.SessionID, catchUp func() error) (
 
 // live is use for a session that must not have ended.
 func (s *Server) live(ctx context.Context, c access.Caller, id core.SessionID) (registry.SessionStatus, error) {
-	st, err := s.use(c, id, func() error { return s.barrier(ctx) })
+	st, err := s.use(c, id, func() error { return s.Barrier(ctx) })
 	if err == nil && !st.live {
 		err = sessionEnded(id)
 	}

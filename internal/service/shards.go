@@ -131,6 +131,6 @@ func (s *Server) prepareShards(ctx context.Context, name string) error {
 
 func (s *Server) shardSummary(name string) (*controlpb.ShardSummary, error) {
 	return s.shards.summaries.Summary(name, func(look func(*logpb.State)) error {
-		return s.read(func(g *registry.Registry, _ replica.Status) { look(g.State()) })
+		return s.Read(func(g *registry.Registry, _ replica.Status) { look(g.State()) })
 	})
 }

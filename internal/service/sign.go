@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -16,7 +15,7 @@ import (
 
 // SignToken signs what the session leads at this moment, by a copy that is up to date.
 func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (*controlpb.SignTokenResponse, error) {
-	ctx, cancel := s.bounded(ctx)
+	ctx, cancel := s.Bounded(ctx)
 	defer cancel()
 	caller, err := member(ctx)
 	if err != nil {
@@ -32,7 +31,7 @@ func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (
 		return nil, &core.Error{Code: core.CodeUnsupported, Message: "this node does not sign tokens; set tokens.keys to a key file"}
 	}
 	// Before anything is looked at: what was taken away elsewhere is not signed here.
-	if err := s.barrier(ctx); err != nil {
+	if err := s.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	_, err = s.live(ctx, caller, core.SessionID(r.GetSession()))
@@ -51,7 +50,7 @@ func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (
 	}
 	// Read before the signer reads its clock: told too early, never too late.
 	expires := time.Now().Truncate(time.Second).Add(s.o.Signer.Life())
-	signed, err := s.o.Signer.Sign(signing.ClaimsOf(token))
+	signed, err := s.o.Signer.Sign(token)
 	if err != nil {
 		return nil, fmt.Errorf("signing a token: %w", err)
 	}

@@ -34,8 +34,8 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 }
 
 // Status returns the status for the metrics, which anyone may be allowed to read. It names at most limit jobs and scopes with each trouble.
-func (f Front) Status(limit int) *controlpb.ReadStatusResponse {
-	return f.s.status(access.WithCaller(context.Background(), access.Caller{Anonymous: true}), limit, limit)
+func (s *Server) Status(limit int) *controlpb.ReadStatusResponse {
+	return s.status(access.WithCaller(context.Background(), access.Caller{Anonymous: true}), limit, limit)
 }
 
 func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.ReadStatusResponse {

@@ -18,26 +18,25 @@ func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.Ser
 }
 
 func (s *Server) newStreams() *streams.Server {
-	return streams.New(streamNode{s}, streams.Options{
+	return streams.New(s, streams.Options{
 		Source: s.o.Source, Changes: s.changes, Life: s.life, Metrics: s.o.Metrics, Logger: s.o.Logger,
 		WriteTimeout: s.o.WriteTimeout, Heartbeat: s.o.Heartbeat,
 	})
 }
 
-// streamNode is a [streams.Node]. As methods of the server, these would become public.
-type streamNode struct{ *Server }
+// CatchUp is part of [streams.Node].
+func (s *Server) CatchUp(ctx context.Context) error { return s.prepareRead(ctx, "", true) }
 
-func (s streamNode) Receive(in grpc.ServerStream, request any) error { return s.receive(in, request) }
-func (s streamNode) CatchUp(ctx context.Context) error               { return s.prepareRead(ctx, "", true) }
-
-func (s streamNode) Quotas() access.Quotas {
+// StreamQuotas is part of [streams.Node].
+func (s *Server) StreamQuotas() access.Quotas {
 	q := s.quotas()
 	q.EventStreams = min(q.EventStreams, s.o.MaxStreams)
 	q.SpareEventStreams = min(q.SpareEventStreams, s.o.MaxStreams-q.EventStreams)
 	return q
 }
 
-func (s streamNode) RefuseAtLimit(caller access.Caller, open int) error {
+// RefuseAtLimit is part of [streams.Node].
+func (s *Server) RefuseAtLimit(caller access.Caller, open int) error {
 	s.o.Gate.Limiter.Refused("streams.max", caller)
 	if s.o.Cluster == core.DirectCluster {
 		return Later(core.CodeOverloaded, 5*time.Second, "this process already has %d open streams, the limit of direct mode; close unused watches and sets of shards", open)

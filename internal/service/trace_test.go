@@ -22,7 +22,7 @@ func TestAValidTraceparentFillsAnEmptyCorrelationID(t *testing.T) {
 		values := strings.Fields(tc.headers)
 		for _, ctx := range []context.Context{WithTrace(t.Context(), values), metadata.NewIncomingContext(t.Context(), metadata.MD{TraceHeader: values})} {
 			c := &logpb.Command{CorrelationId: tc.own, Base: 3}
-			if _, _ = s.execute(ctx, access.Caller{}, c); c.CorrelationId != tc.want {
+			if _, _ = s.Execute(ctx, access.Caller{}, c); c.CorrelationId != tc.want {
 				t.Errorf("%+v: got %q", tc, c.CorrelationId)
 			}
 		}

@@ -39,7 +39,7 @@ func (s *Server) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (
 	answer := &controlpb.ListZonesResponse{}
 	var sessions []registry.SessionStatus
 	var cordons []*logpb.GroupCordon
-	err := s.read(func(g *registry.Registry, _ replica.Status) {
+	err := s.Read(func(g *registry.Registry, _ replica.Status) {
 		answer.Revision, sessions, cordons = g.Revision(), g.Sessions(), g.GroupCordons()
 	})
 	if err != nil {

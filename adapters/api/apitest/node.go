@@ -1,5 +1,5 @@
 // Package apitest is not for use outside this module. It provides a node for tests: a real registry to which a test
-// writes entries, without a log, clock or network.
+// writes entries, without a log, clock or network. It also has what the tests of the service and of its HTTP API share.
 package apitest
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Node satisfies api.Source. It is ready from the start.
+// Node satisfies service.Source. It is ready from the start.
 type Node struct {
 	tb       testing.TB
 	mu       sync.RWMutex
@@ -111,6 +111,30 @@ func (n *Node) Join(member string) (session uint64) {
 func (n *Node) Leave(session uint64) {
 	n.tb.Helper()
 	n.Apply(&logpb.Command{Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: session}}})
+}
+
+// Overrun writes so many records that the history keeps no earlier one.
+func (n *Node) Overrun() {
+	ids := make([]string, 1000)
+	for i := range ids {
+		ids[i] = fmt.Sprintf("filler/%d", i)
+	}
+	for range core.MaxHistory/(2*len(ids)) + 2 {
+		n.Declare(ids...)
+		n.Retire(ids...)
+	}
+}
+
+// ChangeMesh writes events about members, nodes and the scope a, and then declares the scope last.
+func (n *Node) ChangeMesh() {
+	n.Apply(&logpb.Command{Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{Replica: 1, MaxVersion: registry.ProtocolVersion,
+		Node: &logpb.Node{Name: "node-2", PeerAddress: "127.0.0.1:1"}}}})
+	n.Apply(&logpb.Command{Why: "kernel update", Actor: "ann", Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "m", Cordoned: true}}},
+		&logpb.Command{Kind: &logpb.Command_ReportSplitBrain{ReportSplitBrain: &logpb.ReportSplitBrain{Reports: []*logpb.SplitBrain{
+			{Scope: "a", MemberId: "m", Fence: 7, Reason: registry.SplitBrainTwoClaimants}, {MemberId: "gone", Reason: registry.SplitBrainLeaderGone},
+		}}}},
+		&logpb.Command{Why: "more room", Kind: &logpb.Command_MoveRegistrar{MoveRegistrar: &logpb.MoveRegistrar{To: "node-2"}}})
+	n.Declare("last")
 }
 
 // SetReady changes whether the node can vouch for its copy; empty: it can.

@@ -21,7 +21,7 @@ func (s *Server) takePlace(caller access.Caller, r *Subscriber) error {
 	case s.o.Life.Err() != nil:
 		return ErrClosing
 	}
-	open, ok := s.readers[r.API].take(caller.Key, s.node.Quotas())
+	open, ok := s.readers[r.API].take(caller.Key, s.node.StreamQuotas())
 	if ok {
 		return nil
 	}

@@ -27,8 +27,8 @@ const (
 
 // Node is what streams need from the rest of the service.
 type Node interface {
-	// Quotas returns the active limits on the open streams of one API.
-	Quotas() access.Quotas
+	// StreamQuotas returns the active limits on the open streams of one API.
+	StreamQuotas() access.Quotas
 	// RefuseAtLimit records that a caller has reached those limits, and returns its refusal.
 	RefuseAtLimit(caller access.Caller, open int) error
 	// Receive reads the first message of a call, or fails if that takes too long.

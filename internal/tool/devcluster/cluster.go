@@ -171,6 +171,6 @@ func (c *devCluster) servePage() (*page.Server, error) {
 	for _, n := range c.Nodes {
 		nodes = append(nodes, n.HTTP)
 	}
-	proxy := page.Proxy(nodes, func() *tls.Config { return certificates.Client("") })
-	return page.Listen(c.page, page.WithFlags(proxy, "--cluster", filepath.Dir(c.Path())))
+	proxy := page.Proxy(nodes, []string{"--cluster", filepath.Dir(c.Path())}, func() *tls.Config { return certificates.Client("") })
+	return page.Listen(c.page, proxy)
 }

@@ -1,0 +1,18 @@
+package apitest
+
+import "github.com/omnirelay/leadership/wire/controlpb"
+
+// Unimplemented is the operations, none of which are here.
+type Unimplemented struct {
+	controlpb.UnimplementedLeadershipMemberServiceServer
+	controlpb.UnimplementedLeadershipRegistryServiceServer
+	controlpb.UnimplementedLeadershipMeshServiceServer
+	controlpb.UnimplementedLeadershipJobServiceServer
+	controlpb.UnimplementedLeadershipJobKeyServiceServer
+	controlpb.UnimplementedLeadershipRunServiceServer
+	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipScopeCordonServiceServer
+	controlpb.UnimplementedLeadershipViewServiceServer
+	controlpb.UnimplementedLeadershipShardServiceServer
+	controlpb.UnimplementedLeadershipWaitServiceServer
+}
