@@ -19,7 +19,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/publicroots"
 )
 
-const maxBytes = 16 << 10 // of a URL, and of a password file
+const maxBytes = 16 << 10 // of a URL, and of the password in a file
 
 // URL is a URL that may name several hosts, which package net/url does not support.
 type URL struct {
@@ -185,11 +185,9 @@ func (u *URL) Login(plain string, defaults Login) (Login, error) {
 func (l Login) Read() (password string, config *tls.Config, err error) {
 	password = l.Password
 	if l.PasswordFile != "" {
-		text, err := inputfile.Read(l.PasswordFile, maxBytes)
-		if err != nil {
+		if password, err = inputfile.LongSecret(l.PasswordFile, maxBytes); err != nil {
 			return "", nil, fmt.Errorf("password_file: %w", err)
 		}
-		password = strings.TrimRight(string(text), "\r\n")
 	}
 	if !l.Secure {
 		return password, nil, nil

@@ -18,6 +18,17 @@ const maxJSONDepth = 10_000
 // notASCII finds the first character outside strings that is not ASCII.
 var notASCII = lazy.Regexp(`^(?:"(?:[^"\\\n]|\\.)*"|[\x00-!#-\x7F])*([^\x00-\x7F])`)
 
+// StrayCharacter returns the remedy for a character outside the strings of JSON text that is not ASCII, or "" if there is
+// none. A parser's error shows only the character's first byte.
+func StrayCharacter(text []byte) string {
+	m := notASCII().FindSubmatchIndex(text)
+	if m == nil {
+		return ""
+	}
+	return fmt.Sprintf("line %d contains %+q, so remove that or replace it with a plain space or quote",
+		1+bytes.Count(text[:m[2]], []byte("\n")), text[m[2]:m[3]])
+}
+
 // JSON is like [json.Unmarshal] for a struct whose fields have json tags. Its error names the line of the first problem.
 // It refuses a key that is set twice, and an unknown key that is a misspelling of a missing field. Other unknown keys
 // are ignored, because tools and later releases may add their own.
@@ -60,12 +71,7 @@ func ParseJSON(text []byte, maxDepth int) (*Node, *Problem) {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		problem := &Problem{Line: p.currentLine(), What: "invalid JSON: " + err.Error()}
-		if m := notASCII().FindSubmatchIndex(text); m != nil { // the parser shows only its first byte
-			problem.Want = fmt.Sprintf("line %d contains %+q, so remove that or replace it with a plain space or quote",
-				1+bytes.Count(text[:m[2]], []byte("\n")), text[m[2]:m[3]])
-		}
-		return nil, problem
+		return nil, &Problem{Line: p.currentLine(), What: "invalid JSON: " + err.Error(), Want: StrayCharacter(text)}
 	}
 	if _, err := p.Token(); !errors.Is(err, io.EOF) {
 		return nil, &Problem{Line: p.currentLine(), What: "text follows the end of the JSON value", Want: "check the braces, and keep one value"}

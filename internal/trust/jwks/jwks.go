@@ -18,6 +18,7 @@ import (
 
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 	"github.com/omnirelay/leadership/internal/base/printable"
+	"github.com/omnirelay/leadership/internal/base/strict"
 )
 
 const (
@@ -64,7 +65,7 @@ func (f Format) Entries(data []byte) ([]json.RawMessage, error) {
 		err = json.Unmarshal(text, &set)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("not a JWK Set: %s", printable.Brief(err.Error()))
+		return nil, fmt.Errorf("not a JWK Set: %s", cmp.Or(strict.StrayCharacter(text), printable.Brief(err.Error())))
 	}
 	if len(set.Keys) > f.MaxKeys {
 		return nil, fmt.Errorf("keys: %d; at most %d are allowed", len(set.Keys), f.MaxKeys)

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -28,12 +30,33 @@ func Parse(text []byte, clip func(string) string) (*strict.Node, *strict.Problem
 		return nil, &strict.Problem{Line: max(second.Line, first.Line), What: "a second document or trailing text follows",
 			Want: "keep one YAML document in the file"}
 	}
+	if problem := invisibleInValue(first.Content[0]); problem != nil {
+		return nil, problem
+	}
 	return convert(first.Content[0], map[*yaml.Node]*strict.Node{}), nil
 }
 
 // pasted matches a code fence, or a space or invisible character that is not ASCII outside comments and quotes. Both come
 // with text that was copied from a web page or a chat.
 var pasted = regexp.MustCompile("(?m)^(?:(```)|[^#\"'\n]*?([\\p{Cf}\u00A0\u2000-\u200A\u202F\u3000]))")
+
+// invisibleEnd matches an invisible character at either end of a value. YAML does not take it for white space.
+var invisibleEnd = regexp.MustCompile(`^[\p{Cf}\p{Zs}]|[\p{Cf}\p{Zs}]$`)
+
+// invisibleInValue finds a value without quotes that is not what it seems. A key of that kind is reported as unknown.
+func invisibleInValue(n *yaml.Node) *strict.Problem {
+	for i, child := range n.Content {
+		isKey := n.Kind == yaml.MappingNode && i%2 == 0
+		if found := invisibleEnd.FindString(child.Value); found != "" && child.Style == 0 && !isKey {
+			return &strict.Problem{Line: child.Line, What: fmt.Sprintf("a value starts or ends with the invisible character %+q", found),
+				Want: "remove it, or put the value in quotes to keep it"}
+		}
+		if problem := invisibleInValue(child); problem != nil {
+			return problem
+		}
+	}
+	return nil
+}
 
 // syntaxProblem explains an error of the form "yaml: line N: ...".
 func syntaxProblem(err error, text []byte, clip func(string) string) *strict.Problem {
@@ -49,6 +72,10 @@ func syntaxProblem(err error, text []byte, clip func(string) string) *strict.Pro
 	if m := pasted.FindSubmatchIndex(text); m != nil {
 		want = fmt.Sprintf("line %d contains %+q, so remove that or replace it with a plain space",
 			1+bytes.Count(text[:m[1]], []byte("\n")), text[max(m[2], m[4]):m[1]])
+	}
+	if !utf8.Valid(text) {
+		line = 1 + slices.IndexFunc(bytes.Split(text, []byte("\n")), func(l []byte) bool { return !utf8.Valid(l) })
+		want = "the file is in another encoding, such as Latin-1; save it as UTF-8 text"
 	}
 	return &strict.Problem{Line: line, What: "invalid YAML: " + clip(message), Want: want}
 }

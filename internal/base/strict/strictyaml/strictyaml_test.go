@@ -89,3 +89,19 @@ func TestAliasesCannotCauseUnboundedWork(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatCannotBeSeenIsNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"name: a\nlabels: {b: c\u200b}": `2: a value starts or ends with the invisible character "\u200b"`,
+		"lists: [[a\u00a0]]":            `1: a value starts or ends with the invisible character "\u00a0"`,
+		"name\u200b: a":                 `1: "name\u200b": unknown key`,
+		"name: a\n# caf\xe9\n":          "2: invalid YAML",
+		"name: caf\xe9\n":               "save it as UTF-8",
+		"name: 'a\u00a0'":               "",
+		"name: a\u200cb":                "",
+	} {
+		if _, problems := decode(text, func(*strict.Dialect) {}); (problems == "") != (want == "") || !strings.Contains(problems, want) {
+			t.Errorf("%q: got %q, want %q", text, problems, want)
+		}
+	}
+}
