@@ -58,7 +58,7 @@ func ReadKeys(path string) ([][]byte, error) {
 	return keys, nil
 }
 
-// ParseKeys reads the content of a key file. Errors never repeat what was written.
+// ParseKeys reads the content of a key file. Errors show no part of a key.
 func ParseKeys(data []byte) ([][]byte, error) {
 	if len(data) > maxKeyFile {
 		return nil, fmt.Errorf("the key file is larger than %d bytes", maxKeyFile)
@@ -68,6 +68,9 @@ func ParseKeys(data []byte) ([][]byte, error) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
+		}
+		if at := strings.IndexFunc(line, func(r rune) bool { return r > '~' || r == '"' || r == '\'' }); at >= 0 {
+			return nil, fmt.Errorf("line %d: invalid key, because it contains %+.1q; remove that", i+1, line[at:])
 		}
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || memberlist.ValidateKey(key) != nil {
