@@ -14,14 +14,14 @@ import (
 func TestTheRunbookOfAlerts(t *testing.T) {
 	t.Parallel()
 	page := contents(t, "docs/runbooks/alerts.md")
-	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(contents(t, "docs/observability/prometheus/rules.yml")+contents(t, "docs/observability/prometheus/rules-0.9.yml"), -1)
+	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(contents(t, "docs/observability/prometheus/rules.yml"), -1)
 	for _, alert := range alerts {
-		if !strings.Contains(page, "\n### "+alert[1]+"\n") {
+		if !strings.Contains(page, "\n## "+alert[1]+"\n") {
 			t.Errorf("%s has no section", alert[1])
 		}
 	}
 	commands := regexp.MustCompile("(?m)^\\$ omnirelay (.*)\n(.*)$").FindAllStringSubmatch(contents(t, "docs/runbooks/troubles.md"), -1)
-	if len(alerts) < 20 || len(commands) < 5 {
+	if len(alerts) < 15 || len(commands) < 5 {
 		t.Fatalf("%d alerts and %d commands: the pages are not what they were", len(alerts), len(commands))
 	}
 	dev := harness.StartDev(t)

@@ -30,13 +30,11 @@ func TestAlertmanagerPagesOnceForEachOutage(t *testing.T) {
 		"no-majority": "NoRegistrar NodeDown:instance:a NodeDown:instance:b NodeNotReady",
 		"no-store":    "NoRegistrar StoreSilent:instance:a StoreSilent:instance:b NodeNotReady",
 		"one-voter":   "VoterLost:peer:a NodeDown:instance:a NodeNotReady",
-		"old-nodes":   "ScopesUnled:severity:critical",
-		"old-rules":   "ScopesUnled:severity:critical:named:true",
 		"unrelated":   "ScopeNotServed StoreSilent:instance:a Trouble:severity:critical:code:ca-expires SplitBrain",
 	}
 	want := map[string]int{
-		"one-set pager": 1, "three pager": 1, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1, "old-nodes pager": 1,
-		"unrelated pager": 4, "old-rules tickets": 1,
+		"one-set pager": 1, "three pager": 1, "slow tickets": 1, "no-majority pager": 1, "no-store pager": 1, "one-voter tickets": 1,
+		"unrelated pager": 4,
 	}
 	var alerts []map[string]any
 	shipped := shippedAlerts(t)

@@ -3,7 +3,6 @@
 package observability_test
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -151,7 +150,7 @@ func TestEveryCodeIsRelayedOnce(t *testing.T) {
 	runWritten(t, append(cases, c)...)
 }
 
-// An alert that has kept its name from 0.9 has kept the label that names its subject.
+// Users' routes and silences match the label that names an alert's subject.
 func TestAlertsKeepTheirLabels(t *testing.T) {
 	var cases []writtenCase
 	for name, label := range map[string]string{
@@ -237,12 +236,4 @@ func TestTheBoardCountsASplitBrainBeforeTheFirstScrape(t *testing.T) {
 	c.expectValue(tile, 5*time.Minute, 1)
 	c.expectValue(tile, 16*time.Minute, 0)
 	runWritten(t, c)
-}
-
-// The drills show that these rules still fire.
-func TestTheRulesOf09AreFrozen(t *testing.T) {
-	const released = "e50c8fd2b5a707e4fef841a668de1e996532ef42b36015e70a8fdeae65b8dbc6"
-	if got := fmt.Sprintf("%x", sha256.Sum256(contents(t, frozenRules))); got != released {
-		t.Errorf("%s has the SHA-256 %s, so it differs from the rules.yml of 0.9", frozenRules, got)
-	}
 }

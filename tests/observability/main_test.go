@@ -28,5 +28,4 @@ var (
 	boardsFile  = filepath.Join(docs, "provisioning", "dashboards", "leadership.yaml")
 	scrapeFile  = filepath.Join(docs, "prometheus", "prometheus.yml")
 	rulesFile   = filepath.Join(docs, "prometheus", "rules.yml")
-	frozenRules = filepath.Join(docs, "prometheus", "rules-0.9.yml")
 )

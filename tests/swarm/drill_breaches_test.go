@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,9 +26,9 @@ var falsehoods = map[string]struct {
 	"passing status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict = health.Verdict{Troubles: []health.Trouble{{Advisory: true}}} }},
 	"healthy status":      {ruleHeard, func(_ *drill, s *sight) { s.verdict.Troubles = nil }},
 	"green outage":        {ruleHeard, func(_ *drill, s *sight) { s.tiles["Shards not served"] = 0 }},
-	"no page":             {ruleNotLater, silence("NoRegistrar")},
-	"later than 0.9":      {ruleNotLater, func(d *drill, s *sight) { silence("ScopeNotServed")(d, s); s.released = nil }},
-	"late death":          {ruleNotLater, func(d *drill, s *sight) { silence(failoverAlerts)(d, s); s.released = nil }},
+	"no page":             {ruleInTime, silence("NoRegistrar")},
+	"no page for a death": {ruleInTime, silence("ScopeNotServed")},
+	"late death":          {ruleInTime, silence(failoverAlerts)},
 	"only a count":        {ruleNamed, silence("ShardsNotServed")},
 	"flapping alert":      {ruleOnePage, func(_ *drill, s *sight) { s.alerts = s.alerts[:len(s.alerts)*int(s.at/time.Minute%2)] }},
 	"wrong set":           {ruleQuiet, raise(alert{name: "ShardsNotServed", subject: subject{"set", "other"}})},
@@ -84,7 +83,6 @@ func TestEachRuleOfDrillsCanBreak(t *testing.T) {
 		d.with(func() {
 			d.judge()
 			d.report()
-			d.wantFrozenAlerts("ShardsNotServed ScopeNotServed ScopesUnled ElectionWindowMissed VoterLost NodeDown NodeNotReady CallerCertificatesExpire JobMissed NoRegistrar")
 			for name, f := range falsehoods {
 				if found := d.judgeChanged(f.change); !slices.ContainsFunc(found, func(b breach) bool { return b.rule == f.breaks }) {
 					t.Errorf("%s: got the breaches %v, want %q", name, found, f.breaks)
@@ -96,15 +94,6 @@ func TestEachRuleOfDrillsCanBreak(t *testing.T) {
 
 func incidentNamed(name string) incident {
 	return incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == name })]
-}
-
-// wantFrozenAlerts checks that the rules of 0.9 still fire on the metrics of today's nodes.
-func (d *drill) wantFrozenAlerts(names string) {
-	for name := range strings.FieldsSeq(names) {
-		if !slices.ContainsFunc(d.sights, func(s *sight) bool { return (&sight{alerts: s.frozen}).fires(name) }) {
-			d.t.Errorf("%s of rules-0.9.yml has not fired", name)
-		}
-	}
 }
 
 // judgeChanged judges a changed copy of the drill's record.

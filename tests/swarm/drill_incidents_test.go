@@ -45,12 +45,6 @@ const (
 	registryAlerts = scopeAlerts + setAlerts + jobAlerts + nodeAlerts + "ClusterDown NoRegistrar StoreSilent leases-at-risk "
 )
 
-// successors has the alerts that have replaced some of earlier releases.
-var successors = map[string]string{
-	"ScopesUnled": "ShardsNotServed ScopeNotServed", "MoreNotServed": "ShardsNotServed ScopeNotServed",
-	"ShardsNotOpen": "LoadingSlow", "ShardsLackRoom": "ShardsNotServed",
-}
-
 // An incident is a kind of fault. Its function returns when the fault is to be repaired.
 type incident struct {
 	name       string
@@ -58,7 +52,7 @@ type incident struct {
 	raises     string
 	do         func(blow)
 	orderly    bool // it begins like a deployment, which must be quiet for a minute
-	sudden     bool // a leader dies at its start, which 0.8 reports after maxElectionWindow
+	sudden     bool // a leader dies at its start, and is not replaced
 	needsNodes bool
 
 	slowsClocks     bool // of the registry's writers

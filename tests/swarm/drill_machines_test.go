@@ -54,8 +54,6 @@ func (d *drill) stepWriters(by time.Duration) (repair func()) {
 // restartUnderSlowClocks makes a short outage look minutes old.
 func (b blow) restartUnderSlowClocks() {
 	defer b.d.stepWriters(-oneOf(b.r, 2*time.Minute, time.Hour))()
-	from := b.d.now()
-	defer b.d.with(func() { b.d.slowClocks = span{from, b.d.now() + statusSettles} }) // an entry keeps its wrong date
 	b.killAll()
 	time.Sleep(b.d.ttl + 12*time.Second)
 	b.start(b.r)

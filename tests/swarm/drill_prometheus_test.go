@@ -82,25 +82,12 @@ func readMonitoring(t *testing.T) monitoring {
 	for _, p := range m.tiles {
 		m.addReads(p.Targets[0].Expr)
 	}
-	m.addRules(t, "testdata/rules-0.8.yml")
-	m.addRules(t, labelled(t, filepath.Join(*monitoringDir, "prometheus/rules-0.9.yml"), "0.9"))
-	clear(m.endsAfter)
 	m.addRules(t, filepath.Join(*monitoringDir, "prometheus/rules.yml"))
 	for _, code := range health.Codes() {
 		m.endsAfter[string(code)] = code.Lingers()
 	}
 	m.route = readRoute(t)
 	return m
-}
-
-// labelled returns a copy of a rule file whose alerts have the label release, so that they can be evaluated beside today's.
-func labelled(t *testing.T, file, release string) string {
-	text := strings.ReplaceAll(string(must(os.ReadFile(file))), "labels: {severity:", fmt.Sprintf("labels: {release: %q, severity:", release))
-	copied := filepath.Join(t.TempDir(), filepath.Base(file))
-	if err := os.WriteFile(copied, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return copied
 }
 
 func (m *monitoring) addRules(t *testing.T, file string) {
@@ -231,11 +218,6 @@ func (s *sight) addAnswer(text string) {
 		case labels["tile"] != "":
 			s.tiles[labels["tile"]] = must(strconv.ParseFloat(sample[2], 64))
 			s.leaderTile += labels["process"]
-		case labels["release"] == "0.9":
-			a.critical = a.critical && labels["named"] == "" // that total opens a ticket
-			s.frozen = append(s.frozen, a)
-		case labels["release"] != "":
-			s.released = append(s.released, a)
 		case a.critical || labels["severity"] == "warning":
 			delete(labels, "__name__")
 			delete(labels, "alertstate")

@@ -4,10 +4,8 @@ package swarm
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,7 +15,7 @@ import (
 
 const (
 	ruleHeard    rule = "an outage of three minutes raises an alert, fails status and shows on a tile"
-	ruleNotLater rule = "no outage is reported later than in 0.8, or pages later than in 0.9"
+	ruleInTime   rule = "a death warns after maxElectionWindow, and it pages after a minute, as does a registry without a ready node"
 	ruleNamed    rule = "an alert names each set or other scope that is not served"
 	ruleOnePage  rule = "the critical alert of a set lasts as long as its outage"
 	ruleQuiet    rule = "routine operations raise no warning and log no error"
@@ -32,6 +30,8 @@ const (
 	heardWithin = 3 * time.Minute
 	// quietFor is the longest wait that must raise nothing: a minute, less the second in which a drill notices an outage.
 	quietFor = 59 * time.Second
+	// pagesAfter is the minute after which a scope without a leader is critical, and the seconds that a node takes to see it.
+	pagesAfter = 63 * time.Second
 	// statusSettles is how long status and the tiles may remember a crash loop.
 	statusSettles = 70 * time.Second
 )
@@ -45,7 +45,6 @@ type drillLog struct {
 	errors     []loggedError
 	sights     []*sight
 	refusals   []refusal
-	slowClocks span // 0.9 then pages for the shortest outage
 }
 
 // A subject is a set or another scope, as an alert's label names it.
@@ -94,8 +93,7 @@ type sight struct {
 	samples            map[string]string // by series
 	ready, statusReady bool              // a ready node answered the scrape, or status
 	verdict            health.Verdict
-	alerts, released   []alert    // the warnings and worse of the shipped rules, and of those of 0.8
-	frozen             []alert    // of the rules of 0.9
+	alerts             []alert    // the warnings and worse
 	sent               []labelSet // the alerts as Alertmanager gets them
 	known              map[nodeTrouble]bool
 	tiles              map[string]float64
@@ -115,11 +113,6 @@ func (a alert) String() string {
 }
 
 func (a alert) among(names string) bool { return slices.Contains(strings.Fields(names), a.name) }
-
-// raisedBy reports whether a cause may raise an alert of an earlier release, or its successor.
-func (a alert) raisedBy(c *cause) bool {
-	return slices.ContainsFunc(strings.Fields(cmp.Or(successors[a.name], a.name)), func(name string) bool { return slices.Contains(c.raises, name) })
-}
 
 func (s *sight) fires(names string) bool {
 	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among(names) })
@@ -145,8 +138,8 @@ func (d *drill) judge() {
 		}
 	}
 	for _, c := range d.causes {
-		if c.hits != nothing {
-			d.judgeDelay(c)
+		if c.sudden {
+			d.judgeDeath(c)
 		}
 	}
 	for _, o := range d.outages {
@@ -155,6 +148,7 @@ func (d *drill) judge() {
 	for _, r := range d.refusals {
 		d.judgeRefusal(r)
 	}
+	d.judgeLostRegistry()
 	d.judgeErrors()
 	d.judgeRelay()
 	d.judgePages()
@@ -256,88 +250,37 @@ func (d *drill) requireTile(s *sight, about, title string) {
 	}
 }
 
-// judgeDelay compares the first alerts of an incident with those of 0.8's rules. Those read today's metrics, so the time that
-// 0.8's nodes took to report a death is checked as well.
-func (d *drill) judgeDelay(c *cause) {
-	var warned, paged, noRegistrarSent bool
-	var before []alert
-	deadline := c.from + d.ttl + core.DefaultMaxElectionWindow + 3*time.Second
+// judgeDeath requires the first warning and the page for leaders that die and are not replaced.
+func (d *drill) judgeDeath(c *cause) {
+	warnsBy := c.from + d.ttl + core.DefaultMaxElectionWindow + 3*time.Second
+	pagesBy := c.from + d.ttl + pagesAfter + d.plan.scrapeEvery // in direct mode, only a scrape may notice the death
+	warned := false
 	for _, s := range d.sights {
-		if s.during(c.from, c.repaired) {
-			warned, paged = warned || len(s.alerts) > 0, paged || slices.ContainsFunc(s.alerts, func(a alert) bool { return a.critical })
-			for _, a := range s.released {
-				due := a.raisedBy(c) && !slices.Contains(before, a) && (!c.orderly || !a.among(failoverAlerts))
-				// ScopesUnled waits for a minute, so an earlier one began with the vacancies of another incident.
-				due = due && (a.name != "ScopesUnled" || s.at >= c.from+time.Minute && !d.onlyOthersVacant(c, s.at-time.Minute))
-				due = due && (a.name != "ElectionWindowMissed" || !d.onlyOthersUnled(c, s))
-				if due && (!warned || a.critical && !paged) {
-					d.fault(ruleNotLater, s, c.what, "0.8 raises %v, but the alerts are %v", a, s.alerts)
-				}
-			}
-			// 0.9 does not notice a registrar that comes and goes between two scrapes. Its page goes on, but has not come earlier.
-			noRegistrarSent = (&sight{alerts: s.frozen}).fires("NoRegistrar") && (noRegistrarSent || s.fires("NoRegistrar"))
-			for _, a := range s.frozen {
-				if a.name == "NoRegistrar" && noRegistrarSent {
-					continue
-				}
-				if a.critical && !d.restsOnOldSamples(s, a) && !d.slowClocks.meets(span{s.at, s.at}) && a.raisedBy(c) && c.subject.covers(a) && !s.pagesFor(a) {
-					d.fault(ruleNotLater, s, c.what, "0.9 pages for %v, but the alerts are %v", a, s.alerts)
-				}
-			}
-			if c.sudden && !warned && s.at > deadline && !d.registryAway(span{c.from - d.recovery(), s.at}) {
-				d.fault(ruleNotLater, s, c.what, "no alert has reported the death")
-			}
+		if !s.during(c.from, c.repaired) {
+			continue
 		}
-		before = s.released
-	}
-}
-
-// onlyOthersVacant reports whether the scrape at some time shows vacancies, and none of them belongs to the incident's subject.
-func (d *drill) onlyOthersVacant(c *cause, at time.Duration) (others bool) {
-	if d.has(withFewSeries) { // the subject's vacancy may have no series
-		return false
-	}
-	for series := range d.sights[slices.IndexFunc(d.sights, func(s *sight) bool { return s.at >= at })].samples {
-		if strings.HasPrefix(series, "mesh_leadership_vacancy_timestamp_seconds") {
-			if strings.Contains(series, strings.TrimSuffix(c.subject.name, "*")) {
-				return false
-			}
-			others = true
+		warned = warned || len(s.alerts) > 0
+		pages := slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among("ShardsNotServed ScopeNotServed") && c.subject.covers(a) })
+		switch {
+		case d.registryAway(span{c.from - d.recovery(), s.at + monitorTimeout}):
+		case s.at > warnsBy && !warned:
+			d.fault(ruleInTime, s, c.what, "no alert has reported the death")
+		case s.at > pagesBy && !pages:
+			d.fault(ruleInTime, s, c.what, "the death does not page; the alerts are %v", s.alerts)
 		}
 	}
-	return others
 }
 
-// onlyOthersUnled reports whether only another incident's orderly stop explains 0.8's ElectionWindowMissed, which names no scope.
-func (d *drill) onlyOthersUnled(c *cause, s *sight) bool {
-	sinceStart := span{c.from, s.at}
-	missesWindow := func(of *cause) bool {
-		return slices.ContainsFunc(d.outages, func(o *outage) bool { // a drill may notice an outage a second late
-			return of.subject.covers(alert{subject: o.subject}) && o.meets(sinceStart) && min(o.to, s.at)-o.from > core.DefaultMaxElectionWindow-time.Second
-		})
-	}
-	return !missesWindow(c) && slices.ContainsFunc(d.causes, func(other *cause) bool { return other.orderly && other.meets(sinceStart) && missesWindow(other) })
-}
-
-// restsOnOldSamples reports whether 0.9 pages for an outage that no node reports. It goes on aging its last samples while no node
-// is ready. After such a gap, it takes a set as failing for two minutes if some shard failed before the gap, and any fails now.
-func (d *drill) restsOnOldSamples(s *sight, a alert) bool {
-	if !s.ready {
-		return strings.HasSuffix(a.name, "NotServed")
-	}
-	gap := slices.ContainsFunc(d.sights, func(before *sight) bool { return !before.ready && before.during(s.at-2*time.Minute, s.at) })
-	for series, value := range s.samples {
-		if strings.HasPrefix(series, "mesh_leadership_set_unserved_seconds") && strings.Contains(series, fmt.Sprintf("set=%q", a.subject.name)) &&
-			must(strconv.ParseFloat(value, 64)) > time.Minute.Seconds() {
-			return false
+// judgeLostRegistry requires a page once the scrapes of a minute have found no ready node.
+func (d *drill) judgeLostRegistry() {
+	var since *sight
+	for _, s := range d.sights {
+		if since = cmp.Or(since, s); s.ready {
+			since = nil
+		} else if s.at-since.at >= time.Minute && !s.fires("NoRegistrar ClusterDown StoreSilent") {
+			d.fault(ruleInTime, s, "the registry", "no node has been ready since %.0f, but the alerts are %v", since.at.Seconds(), s.alerts)
 		}
 	}
-	return gap && a.name == "ShardsNotServed"
-}
-
-// pagesFor reports whether a critical alert stands for one of 0.9. Scopes beyond the limit on series share an alert.
-func (s *sight) pagesFor(old alert) bool {
-	return slices.ContainsFunc(s.alerts, func(a alert) bool { return a.among(cmp.Or(successors[old.name], old.name)) && old.subject.covers(a) })
 }
 
 // judgeAlert looks for the latest cause of an alert.

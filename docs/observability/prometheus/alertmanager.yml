@@ -10,9 +10,6 @@ route:
   # An alert that joins a group waits this long. With the default of 5m, a short outage could end before it is sent.
   group_interval: 30s
   routes:
-    # Only with rules-0.9.yml: another alert pages for this outage.
-    - receiver: tickets
-      matchers: ['alertname = LeadershipScopesUnled', 'named = true']
     # An outage of the registry has a group of its own, so it pages even during another outage.
     - receiver: pager
       matchers: ['alertname =~ "Leadership(ClusterDown|NoRegistrar|StoreSilent)"']

@@ -1,4 +1,4 @@
-# Alerts for nodes of release 1.0 or later. For older nodes, load rules-0.9.yml instead; never load both.
+# The alerts of a cluster, or of a registry in direct mode.
 #
 # The nodes judge, and export their troubles as mesh_leadership_trouble. Most of these rules only relay that metric. An alert
 # ends with its cause, or at most as much later as its annotation ends_after says. The rules work with scrape intervals up to 1m.
@@ -66,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} exports no troubles, so most alerts cannot fire for it"
-          description: "It runs a release before 1.0. Upgrade it, or load rules-0.9.yml instead of this file."
+          description: "Check that no relabelling drops mesh_leadership_trouble. If it runs a release before 1.0, upgrade it."
           runbook: docs/runbooks/alerts.md#leadershipnoverdict
       # If omnirelay status -o prometheus cannot read the registry, its cron job leaves the old file, which still looks healthy.
       - alert: LeadershipExportStale
