@@ -19,7 +19,7 @@ var judgedWhenReady = []health.Code{health.NoRegistrar, health.ShardsNotServed, 
 func (s Snapshot) WithTroublesOf(others ...[]byte) Snapshot {
 	const name = namespace + "_trouble"
 	at := slices.IndexFunc(s.families, func(f *dto.MetricFamily) bool { return f.GetName() == name })
-	if at < 0 { // the node is older than the metric
+	if at < 0 { // the node's text may lack any metric
 		return s
 	}
 	own := s.families[at]

@@ -22,7 +22,7 @@ const (
 const ProtocolHeader = "leadership-transport"
 
 // AddressesHeader is the response header of gRPC streams that lists the nodes' own gRPC addresses. No load balancer is behind
-// such an address, so a second connection to it would reach the same node. Releases before 0.7 do not send it.
+// such an address, so a second connection to it would reach the same node.
 const AddressesHeader = "leadership-node-addresses"
 
 type callKey struct{}

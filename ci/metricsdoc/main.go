@@ -62,8 +62,7 @@ Leaders that report no opens are in a crash loop once they have failed for a min
 The loop ends when a leader lasts a minute, or stops in order. Idle and cordoned scopes need no leader. An undeclared lock
 counts as idle an hour after its holder died, unless somebody waits for it.
 
-Before protocol 10, each retry restarts the time, locks are not recognised, and a node knows only the crash loops that it has seen. In direct mode,
-the outage after a leader's death begins when another process, such as a status check, notices it.
+In direct mode, the outage after a leader's death begins when another process, such as a status check, notices it.
 `
 
 // sections are the tables of the page. A metric belongs to the last one whose prefix it has.

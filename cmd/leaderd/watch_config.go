@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	// watchVariable is not a flag, so that the Helm chart can also run releases that do not know it.
 	watchVariable = "LEADERD_WATCH_CONFIG"
 	watchInterval = time.Second
 )

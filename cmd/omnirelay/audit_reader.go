@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,11 +31,11 @@ type auditReader struct {
 	verifier *verifier       // nil without --verify
 	sessions map[uint64]bool // with --verify, those of the process in --member that were seen
 
-	trail  *controlpb.AuditTrail // as of the latest answer; nil if the node is too old to say
+	trail  *controlpb.AuditTrail // as of the latest answer
 	newest uint64                // the newest record at the start, or a newer one that was read since
 }
 
-// newAuditReader finds out where the trail ends, and whether the node can search it.
+// newAuditReader finds out where the trail ends.
 func newAuditReader(ctx context.Context, node auditNode, filter *controlpb.ReadAuditRequest, o *auditOptions) (*auditReader, error) {
 	r := &auditReader{node: node, filter: filter, request: proto.CloneOf(filter), limit: int(o.limit)}
 	answer, err := r.node.ReadAudit(ctx, &controlpb.ReadAuditRequest{Limit: proto.Uint32(1)})
@@ -46,18 +45,13 @@ func newAuditReader(ctx context.Context, node auditNode, filter *controlpb.ReadA
 	for _, record := range answer.GetRecords() {
 		r.newest = record.GetSeq()
 	}
-	if r.trail = answer.GetTrail(); r.trail == nil {
-		if filter.GetMemberId() != "" || filter.GetCorrelationId() != "" || filter.Since != nil || filter.Until != nil || filter.Before != nil {
-			return nil, errors.New("this node can search its audit trail only by --scope and --after; upgrade it, or use --grpc-url to ask another node")
-		}
-		r.request.SkipMissing = false
-	}
+	r.trail = answer.GetTrail()
 	if !o.verify {
 		return r, nil
 	}
 	r.verifier, r.sessions = &verifier{}, map[uint64]bool{}
 	r.request = &controlpb.ReadAuditRequest{After: filter.After, Before: filter.Before, SkipMissing: r.request.GetSkipMissing()}
-	if r.whole = r.trail != nil && !o.given("limit") && !o.follow; r.whole && filter.After == nil {
+	if r.whole = !o.given("limit") && !o.follow; r.whole && filter.After == nil {
 		r.request.After, r.request.SkipMissing = proto.Uint64(0), true
 	}
 	return r, nil
@@ -83,9 +77,9 @@ func (r *auditReader) read(ctx context.Context) (*controlpb.ReadAuditResponse, e
 	}
 	records, err := r.check(records)
 	answer := &controlpb.ReadAuditResponse{Records: records, Trail: r.trail}
-	if more && r.trail != nil && r.request.After == nil {
+	if more && r.request.After == nil {
 		answer.NextBefore = r.request.Before
-	} else if more && r.trail != nil {
+	} else if more {
 		answer.NextAfter = r.request.After
 	}
 	return answer, err
@@ -118,10 +112,6 @@ func (r *auditReader) next(ctx context.Context, limit int) (records []*controlpb
 	if isRefusal(err, core.CodeTooOld) {
 		return nil, false, &told{err, "", strings.Replace(err.Error(), "set skipMissing", "add --skip-missing", 1)}
 	}
-	if isRefusal(err, core.CodeInvalid) && (strings.Contains(r.request.GetScope(), "*") || strings.Contains(r.request.GetMemberId(), "/")) {
-		// The flags have been checked, so the node is too old.
-		return nil, false, &told{err, "", "this node cannot search its audit trail by a pattern or a process; upgrade it, or use --grpc-url to ask another node"}
-	}
 	if err != nil {
 		return nil, false, err
 	}
@@ -143,16 +133,13 @@ func (r *auditReader) next(ctx context.Context, limit int) (records []*controlpb
 		return records, true, nil
 	}
 	r.request.After = new(max(reached, r.trail.GetLastSeq()))
-	return records, r.trail == nil && len(records) > 0, nil
+	return records, false, nil
 }
 
 // turnForward makes the reader continue with the records that are newer than those it has read.
 func (r *auditReader) turnForward() {
 	if r.request.After == nil {
 		r.request.After, r.request.Before = new(r.newest), nil
-	}
-	if r.trail == nil { // an old node does not say how far it has searched
-		r.request.Scope = ""
 	}
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -16,14 +15,10 @@ import (
 // pagingNode answers with at most two records at a time.
 type pagingNode struct {
 	records []*controlpb.AuditRecord
-	old     bool // it knows nothing but scope, after and limit
 	stuck   bool
 }
 
 func (n *pagingNode) ReadAudit(_ context.Context, r *controlpb.ReadAuditRequest, _ ...grpc.CallOption) (*controlpb.ReadAuditResponse, error) {
-	if n.old && r.SkipMissing {
-		return nil, errors.New("unknown parameter skipMissing")
-	}
 	first, last := n.records[0].Seq, n.records[len(n.records)-1].Seq
 	answer := &controlpb.ReadAuditResponse{Trail: &controlpb.AuditTrail{FirstSeq: first, LastSeq: last, Missing: last - first + 1 - uint64(len(n.records))}}
 	answer.Records = slices.DeleteFunc(slices.Clone(n.records), func(a *controlpb.AuditRecord) bool {
@@ -40,9 +35,6 @@ func (n *pagingNode) ReadAudit(_ context.Context, r *controlpb.ReadAuditRequest,
 		answer.Records = answer.Records[:size]
 		answer.NextAfter = new(answer.Records[size-1].Seq)
 	}
-	if n.old {
-		answer = &controlpb.ReadAuditResponse{Records: answer.Records}
-	}
 	return answer, nil
 }
 
@@ -50,7 +42,6 @@ func TestAuditReader(t *testing.T) {
 	without := func(from, to int) func(*pagingNode) {
 		return func(n *pagingNode) { n.records = slices.Delete(n.records, from-1, to) }
 	}
-	old := func(n *pagingNode) { n.old = true }
 	for name, tc := range map[string]struct {
 		node    func(*pagingNode)
 		options auditOptions
@@ -64,8 +55,6 @@ func TestAuditReader(t *testing.T) {
 		"a gap is reported":           {without(3, 4), auditOptions{after: -1, limit: 1, verify: true}, []uint64{6}, "2 are missing (3 to 4)"},
 		"an old record is altered":    {func(n *pagingNode) { n.records[0].Actor = "x" }, auditOptions{after: -1, limit: 1, verify: true}, nil, "tampered"},
 		"a node does not advance":     {func(n *pagingNode) { n.stuck = true }, auditOptions{after: 1, limit: 5}, nil, "does not advance"},
-		"an old node is paged":        {old, auditOptions{after: 0, limit: 9, verify: true}, []uint64{1, 2, 3, 4, 5, 6}, "verified 6 records"},
-		"an old node cannot filter":   {old, auditOptions{after: -1, limit: 9, member: "m"}, nil, "upgrade it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node, o := &pagingNode{records: trail(t).Records}, tc.options

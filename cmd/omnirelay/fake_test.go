@@ -254,8 +254,8 @@ func (f *fake) next(node string, method protoreflect.MethodDescriptor, request p
 		}
 		return queue[0]
 	}
-	if method.ParentFile() == controlpb.File_leadership_placement_proto {
-		return "refused unsupported this node is of an earlier release"
+	if name == "ListProcesses" { // many commands look for a process of the name that they were given
+		return "{}"
 	}
 	return "refused not-found nobody told what to answer to " + full
 }

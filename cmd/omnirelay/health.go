@@ -145,7 +145,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 	if !verdict.Known && !a.onlyNodes {
 		fmt.Fprintln(a.out, "\nscopes, jobs and members: unknown")
 	} else if !a.onlyNodes {
-		members := "" // earlier releases count them by gossip, which may be off
+		members := ""
 		if best.GetMembers() > 0 {
 			members = fmt.Sprintf("; %s, %d healthy", plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers())
 		}

@@ -55,8 +55,7 @@ func (a *asker) printMatchingLeaders(ctx context.Context) error {
 	return a.print(answer)
 }
 
-// scopesMatching takes an id, a pattern, or "" for all scopes. Lists are sorted, so it reads only the pages that a pattern covers,
-// from nodes of any release.
+// scopesMatching takes an id, a pattern, or "" for all scopes. Lists are sorted, so it reads only the pages that a pattern covers.
 func (a *asker) scopesMatching(ctx context.Context, pattern string) (*controlpb.ListScopesResponse, error) {
 	if !strings.Contains(pattern, "*") {
 		return a.ListScopes(ctx, &controlpb.ListScopesRequest{Scope: pattern})

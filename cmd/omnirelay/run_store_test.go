@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Tenants that share a registry of 0.4 are reported as an error, and their runs succeed.
+// Tenants that share a registry by mistake are reported as an error, and their runs succeed.
 func TestQuietPrintsOnlyTheErrorsOfAStore(t *testing.T) {
 	var out strings.Builder
 	notes := &runNotes{out: &out, quiet: true}

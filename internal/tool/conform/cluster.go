@@ -26,7 +26,6 @@ const (
 type setting struct {
 	drift          core.Epsilon
 	noElections    bool
-	noAwait        bool // as in release 0.3
 	holdKeepalives bool // a keepalive is acknowledged only when the scenario releases it
 	failKeepalive  bool // the next keepalive fails
 	failReleases   bool // Resign and CloseSession fail without taking effect

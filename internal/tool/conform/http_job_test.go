@@ -15,13 +15,8 @@ func (m *httpMember) runJob() {
 		if m.bug == "changes its call id" {
 			call = rand.Text()
 		}
-		answer, status := m.take(call, next == "watch" && m.bug != "never watches")
+		answer := m.take(call, next == "watch" && m.bug != "never watches")
 		switch next = answer.Next; {
-		case status == http.StatusNotFound && m.bug == "needs TakeRun":
-			return
-		case status == http.StatusNotFound:
-			m.open()
-			next = m.useSession(answer, m.ttl/5)
 		case answer.Session.Session != 0:
 			m.adopt(answer.Session.reply)
 			next = m.useSession(answer, must(time.ParseDuration(answer.Session.KeepaliveInterval)))
@@ -40,18 +35,18 @@ type takeReply struct {
 	}
 }
 
-func (m *httpMember) take(call string, watches bool) (answer takeReply, status int) {
+func (m *httpMember) take(call string, watches bool) (answer takeReply) {
 	request := object{"requestId": rand.Text(), "callId": call, "scope": m.scope, "key": m.key,
 		"open": object{"memberId": "member-1", "ttl": fmt.Sprintf("%.3fs", m.ttl.Seconds())}}
 	if watches {
 		request["wait"] = "0.020s"
 	}
-	for status != http.StatusOK && status != http.StatusNotFound {
+	for status := 0; status != http.StatusOK; {
 		if status = m.send("/control/jobs/take", request, &answer); m.bug == "takes under new ids" {
 			request["requestId"] = rand.Text()
 		}
 	}
-	return answer, status
+	return answer
 }
 
 // useSession runs the job if it can, and returns the next step.

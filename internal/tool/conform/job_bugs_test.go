@@ -23,7 +23,6 @@ var jobBugs = map[string]jobBug{
 	"ignores stop":             {conform.JobNext, "another process completes the key"},
 	"omits BeginRun":           {conform.JobCampaign, "the caller must campaign"},
 	"ignores completed":        {conform.JobCampaign, "BeginRun finds the key completed"},
-	"needs TakeRun":            {conform.JobCampaign, "nodes of release 0.5 lack TakeRun"},
 	"works at once":            {conform.JobLease, "a run precedes the first acknowledgement"},
 	"renews by the long TTL":   {conform.JobLease, "a run gets a long lease"},
 	"uses the TTL":             {conform.JobLease, "a run gets a long lease"},

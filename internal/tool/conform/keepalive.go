@@ -10,7 +10,6 @@ import (
 
 var (
 	errUnavailable  = &core.Error{Code: core.CodeUnavailable, Message: "the conformance suite made this request fail"}
-	errUnknownPath  = &core.Error{Code: core.CodeNotFound, Field: "path", Message: "unknown path; see /control/openapi.json"}
 	errSessionEnded = &core.Error{Code: core.CodeSessionEnded, Field: "session", Message: "the session has ended; open a new one"}
 )
 

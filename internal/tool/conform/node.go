@@ -178,11 +178,6 @@ func (n *node) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (*c
 }
 
 func (n *node) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (*controlpb.AwaitViewResponse, error) {
-	var old bool
-	n.cluster.read(func() { old = n.cluster.noAwait })
-	if old {
-		return nil, errUnknownPath
-	}
 	if err := wire.CheckAwaitView(r); err != nil {
 		return nil, err
 	}

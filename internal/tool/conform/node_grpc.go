@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -27,9 +26,6 @@ func statusOf(err error) error {
 		return err
 	}
 	refusal := wire.Refusal{Code: wire.GRPCCode(e), Text: e.Message, Reason: string(e.Code), Field: e.Field}
-	if e.Field == "path" { // the call does not exist
-		refusal = wire.Refusal{Code: codes.Unimplemented, Text: "unknown service"}
-	}
 	return refusal.Status().Err()
 }
 

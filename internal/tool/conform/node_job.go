@@ -24,7 +24,6 @@ type jobSetting struct {
 	overtaken      bool   // the key succeeds elsewhere just before BeginRun
 	loseRun        bool   // the next run that is taken ends at once, but its session lives on
 	longLease      bool   // sessions get a longer TTL than the caller asks for
-	noTake         bool   // as in release 0.5
 	obstacle       string // what keeps a try-lock out; see package obstacle
 }
 
@@ -39,9 +38,7 @@ type jobRecord struct {
 func (n *node) TakeRun(ctx context.Context, r *controlpb.TakeRunRequest) (answer *controlpb.TakeRunResponse, err error) {
 	c := n.cluster
 	c.update(func() {
-		if c.called, err = true, checkTake(r); c.noTake {
-			err = errUnknownPath
-		} else if err == nil {
+		if c.called, err = true, checkTake(r); err == nil {
 			c.takes = append(c.takes, r)
 		}
 	})

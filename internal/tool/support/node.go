@@ -32,7 +32,7 @@ var reads = []part{
 	{name: "held.json", paths: []string{"/control/held"}},
 	{name: "scopes.json", paths: []string{"/control/scopes?pageSize=1000"}},
 	{name: "sessions.json", paths: []string{"/control/sessions?pageSize=1000"}},
-	// The first route needs no majority. The second needs no administrator, and earlier releases have it too.
+	// The first route needs no majority. The second needs no administrator.
 	{name: "audit.json", paths: []string{"/debug/audit", "/control/audit?limit=1000"}},
 }
 

@@ -85,16 +85,16 @@ func TestAStuckNodeGivesItsProfiles(t *testing.T) {
 	})
 }
 
-func TestANodeOfAnEarlierReleaseGivesWhatItHas(t *testing.T) {
+func TestACallerThatIsNoAdministratorGetsTheOtherParts(t *testing.T) {
 	files := collect(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/debug/") {
-			http.Error(w, `{"detail":"unknown path"}`, http.StatusNotFound)
+			http.Error(w, `{"detail":"needs the role mesh.admin"}`, http.StatusForbidden)
 		} else {
 			_, _ = io.WriteString(w, r.URL.Path)
 		}
 	}, "a")
 	if files["nodes/a/audit.json"] != "/control/audit" ||
-		!strings.Contains(files[MissingFile], "/debug/settings answered 404 Not Found: unknown path") {
+		!strings.Contains(files[MissingFile], "/debug/settings answered 403 Forbidden: needs the role mesh.admin") {
 		t.Errorf("the bundle has %q", files)
 	}
 }
