@@ -81,8 +81,8 @@ func TestProblems(t *testing.T) {
 	}{
 		"unknown key":            {"    leaseduration: 3s\n", []string{"node.yaml:8: mesh.leadership.leaseduration: unknown key; did you mean leaseDuration?"}},
 		"unknown nested key":     {"    log: {lvel: info}\n", []string{"node.yaml:8: mesh.leadership.log.lvel: unknown key; did you mean level?"}},
-		"nothing like it":        {"    log: {qqqqqqqq: info}\n", []string{"unknown key; valid keys here: format, level"}},
-		"unknown root":           {"gossip: {}\n", []string{"node.yaml:8: gossip: unknown key; valid keys here: mesh"}},
+		"nothing like it":        {"    log: {qqqqqqqq: info}\n", []string{"unknown key; remove it, or use one of: format, level"}},
+		"unknown root":           {"gossip: {}\n", []string{"node.yaml:8: gossip: unknown key; remove it, or use one of: mesh"}},
 		"no unit":                {"    leaseDuration: 5\n", []string{`node.yaml:8: mesh.leadership.leaseDuration: "5" is not a valid duration; use a unit`}},
 		"zero lease":             {"    leaseDuration: 0s\n", []string{"leaseDuration: 0s is out of range; use 100ms to 1h0m0s"}},
 		"negative lease":         {"    leaseDuration: -2s\n", []string{"leaseDuration: -2s is out of range"}},
@@ -293,9 +293,9 @@ func TestValidTimingKeepsTheBounds(t *testing.T) {
 		window, trip := c.MaxElectionWindow.Seconds(), assumedRoundTrip.Worst.Seconds()
 		const slack = 1e-6
 		note, failover := 0.4*lease/(1-eps)+commit, (3*election+lease*(1+eps))/(1-eps)-min(3*election, lease/2)+3*commit+2*trip
-		released := 2*election + max(lease*(1+eps)/(1-eps)+commit, lease*(1+eps)+0.05) // what release 0.1 accepted
-		right := note < lease/2 && min(failover, released) <= window && 3*c.HeartbeatInterval.Seconds() < election
-		near := near(note, lease/2, slack) || near(failover, window, slack) || near(released, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
+		shortest := 2*election + max(lease*(1+eps)/(1-eps)+commit, lease*(1+eps)+0.05) // below the worst case, but only a warning
+		right := note < lease/2 && min(failover, shortest) <= window && 3*c.HeartbeatInterval.Seconds() < election
+		near := near(note, lease/2, slack) || near(failover, window, slack) || near(shortest, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
 		err := c.problems().orNil()
 		if !near && right != (err == nil) {
 			t.Fatalf("right=%v, but the check says %v", right, err)

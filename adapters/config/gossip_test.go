@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -98,6 +99,21 @@ func TestPlaintextOnlyOnLoopback(t *testing.T) {
 		_, got := load(least + "  gossip: {listen: " + listen + ", plaintext: true}\n")
 		if want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: have %q, want %q", listen, got, want)
+		}
+	}
+}
+
+// Configurations of release 1.0 may have these two keys.
+func TestARemovedGossipKeyIsRefusedWithItsRemedy(t *testing.T) {
+	const gossip = "  gossip: {listen: \"127.0.0.1:7414\", plaintext: true%s}\n"
+	for key, value := range map[string]string{"retransmit": "4", "pushPullInterval": "15s"} {
+		_, problems := load(least + fmt.Sprintf(gossip, ", "+key+": "+value))
+		if want := "mesh.gossip." + key + ": unknown key; remove it"; !strings.Contains(problems, want) {
+			t.Errorf("got %q, want %q", problems, want)
+		}
+		_, problems = load(least+fmt.Sprintf(gossip, ""), "MESH_GOSSIP__"+strings.ToUpper(key)+"="+value)
+		if want := "does not match any setting; remove it"; !strings.Contains(problems, want) {
+			t.Errorf("%s in the environment: got %q, want %q", key, problems, want)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (d *Dialect) Suggest(key string, known map[string]reflect.Value) string {
 	if near := d.near(key, names); len(near) > 0 {
 		return "did you mean " + strings.Join(near, " or ") + "?"
 	}
-	return "valid keys here: " + strings.Join(names, ", ")
+	return "remove it, or use one of: " + strings.Join(names, ", ")
 }
 
 func (d *Dialect) near(key string, known []string) []string {

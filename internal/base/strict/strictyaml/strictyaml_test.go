@@ -68,7 +68,7 @@ func TestProblemsNameTheirLineAndPath(t *testing.T) {
 		"lists:\n- [a]\n- {b: c}":                "3: lists[1]: a mapping is not allowed here; use a list, each item text",
 		"labels: x":                              `1: labels: invalid value "x"; want a mapping of names to text`,
 		"inner:\n  naem: a":                      "2: inner.naem: unknown key; did you mean name?",
-		`"\e[2J": a`:                             `1: "\x1b[2J": unknown key; valid keys here: inner, labels, lists, name, notes`,
+		`"\e[2J": a`:                             `1: "\x1b[2J": unknown key; remove it, or use one of: inner, labels, lists, name, notes`,
 		"[a]: b":                                 "1: a key is not plain text; use key: value",
 		"elevenbytes: a":                         "1: a key has 11 bytes; use a shorter name",
 		"name: a\n---\nname: b":                  "2: a second document or trailing text follows; keep one YAML document in the file",
