@@ -1,5 +1,5 @@
 // Package oldlayout holds what current code must recognise in a store: the data of release 0.1, and the reasons with
-// which leaderd import and leaderd migrate close a log. The store drivers import it, so it must stay small.
+// which leaderd import and the former leaderd migrate close a log. The store drivers import it, so it must stay small.
 package oldlayout
 
 import (
@@ -24,14 +24,8 @@ const importingFrom = "it is being imported from release "
 // IsImporting reports whether leaderd import of any release closed a log with this reason.
 func IsImporting(reason string) bool { return strings.HasPrefix(reason, importingFrom) }
 
-// The reasons with which leaderd migrate closes its source start with one of these, in this order, and end with the target.
-const (
-	MovingTo     = "moving to "
-	HandedOverTo = "handed over to "
-	MovedTo      = "moved to "
-)
-
-// Migrated reports whether a log that was closed for this reason may have been served from another store since.
+// Migrated reports whether a log that was closed for this reason may have been served from another store since. Until release
+// 1.0, leaderd migrate closed its source with "moving to", "handed over to" and "moved to" in turn, followed by the target.
 func Migrated(reason string) bool {
-	return strings.HasPrefix(reason, HandedOverTo) || strings.HasPrefix(reason, MovedTo)
+	return strings.HasPrefix(reason, "handed over to ") || strings.HasPrefix(reason, "moved to ")
 }

@@ -87,7 +87,8 @@ func (j *jump) run(ctx context.Context, s Store) error {
 	case log.Lead.Closed == Restoring:
 		return errors.New("a restore of this log was interrupted; run leaderd restore again")
 	case !j.force && oldlayout.Migrated(log.Lead.Closed):
-		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If that copy is permanently lost, add --force", log.Lead.Closed)
+		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If the migration was interrupted, finish it with "+
+			"leaderd migrate of release 1.0. If that copy is permanently lost, add --force", log.Lead.Closed)
 	case !j.force && log.Lead.Closed == "" && log.Lead.Identity == log.Identity:
 		return errors.New("no jump is needed: the log is open and the store was not replaced. To advance the fencing counter anyway, add --force")
 	case log.Registry.ClusterID() == "":
@@ -205,14 +206,10 @@ func (j *jump) agree(g *registry.Registry, warning string) (err error) {
 	if j.to, err = jumpOver(j.above); err != nil {
 		return err
 	}
-	known := g.LongestLease()
-	if !j.config.Registry.External() && g.RulesVersion() < 4 { // such a log applies the jump by its old rules
-		known = g.LongestTTL()
-	}
-	longest := max(j.config.LeaseDuration, known) // that the log may have forgotten, or knows of
+	longest := max(j.config.LeaseDuration, g.LongestLease()) // that the log may have forgotten, or knows of
 	j.row("next fence", "%d before the jump, %d after it", nextFence(g), j.to)
 	j.row("sessions", "%d will end; members open new ones automatically", len(g.Sessions()))
-	j.row("elections", "wait %v after the next registrar starts, until all earlier leases have expired",
+	j.row("elections", "wait at least %v after the next registrar starts, until all earlier leases have expired",
 		max(j.config.ClockDrift.Stretch(longest), j.config.FormationWindow))
 	fmt.Fprint(j.console.Out, warning)
 	return j.console.Confirm()

@@ -21,7 +21,6 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeenv"
 	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
@@ -50,7 +49,7 @@ func TestJumpGoesOnFarAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"the store forgot", "server-b; the log was last verified on server-a", "elections    wait 3.03s after the next registrar starts"} {
+	for _, want := range []string{"the store forgot", "server-b; the log was last verified on server-a", "elections    wait at least 3.03s after the next registrar starts"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not told:\n%s", want, text)
 		}
@@ -117,8 +116,9 @@ func TestJumpRefuses(t *testing.T) {
 	}{
 		{"an open log", "no jump is needed", false, func(*backuptest.Store) {}},
 		{"a log that is being restored", "run leaderd restore again", true, func(s *backuptest.Store) { closeLog(s, Restoring) }},
-		{"a log that was handed over", "second copy", false, func(s *backuptest.Store) { closeLog(s, oldlayout.HandedOverTo+"raft") }},
-		{"a log that was migrated", "second copy", false, func(s *backuptest.Store) { closeLog(s, oldlayout.MovedTo+"raft") }},
+		// The reasons are as leaderd migrate of release 1.0 stored them.
+		{"a log that was migrated", "second copy", false, func(s *backuptest.Store) { closeLog(s, "moved to raft of a b c") }},
+		{"an interrupted migration", "finish it with leaderd migrate of release 1.0", false, func(s *backuptest.Store) { closeLog(s, "handed over to raft of a b c") }},
 		{"no log", "holds no registry", true, func(s *backuptest.Store) { *s = *backuptest.NewStore("server-a") }},
 		{"a log that lost all but its first term", "no registry left to resume", true, func(s *backuptest.Store) {
 			cluster := s.Lead(t).ClusterId
