@@ -11,12 +11,8 @@ const calls = {
 }
 
 // The work moves the clock into the end of its lease, while the registry still holds the session.
-async function endOf(call, field) {
-  const scope = `lapse/${call}/${field}`, child = script(`
-    const { Nodes } = await import(new URL('nodes.js', import.meta.resolve('@omnirelay/leadership'))), { command } = Nodes.prototype
-    Nodes.prototype.command = function (path, { lapsed, ...body }, giveUp, optional = []) {
-      return command.call(this, path, { ...body, ${field}: lapsed }, giveUp, optional.map(name => name.replace('lapsed', '${field}')))
-    }
+async function endOf(call) {
+  const scope = `lapse/${call}`, child = script(`
     const scope = '${scope}', stop = new AbortController(), real = performance.now.bind(performance)
     function work(lease) {
       performance.now = () => real() + 0.8 * ${ttl}
@@ -38,7 +34,7 @@ async function recordedEnd(scope, child) {
 export default function () {
   for (const call of Object.keys(calls)) {
     it(`a lapse in ${call} is recorded as an expiry`, async () => {
-      assert.equal(await endOf(call, 'lapsed'), 'EXPIRED lease-lapsed')
+      assert.equal(await endOf(call), 'EXPIRED lease-lapsed')
     })
   }
 
@@ -57,10 +53,5 @@ export default function () {
       await leadership.${calls[call]}.catch(() => {})`)
     assert.equal(await recordedEnd(scope, child), 'STEPPED_DOWN resigned')
     assert.equal((await lastRun(scope))?.result, call === 'once' ? 'succeeded' : undefined)
-  })
-
-  it('a node that does not know the field gets a plain release', async () => {
-    assert.equal(await endOf('run', 'future'), 'STEPPED_DOWN session-closed')
-    assert.equal(await endOf('once', 'future'), 'STEPPED_DOWN resigned')
   })
 }

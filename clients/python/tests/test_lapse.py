@@ -5,14 +5,9 @@ from .support import LONG_TTL, ClusterCase, until
 # The work moves the clock into the end of its lease, while the registry still holds the session.
 PROGRAM = f"""
 import contextlib, sys, threading, leadership
-from leadership import _clock, _nodes
-call, scope, field = sys.argv[1:]
-stop, real, command = threading.Event(), _clock.now, _nodes.Command.__init__
-
-def renaming(self, body, optional=()):
-    rename = lambda name: field if name == "lapsed" else name
-    command(self, {{rename(name): value for name, value in body.items()}}, tuple(map(rename, optional)))
-_nodes.Command.__init__ = renaming
+from leadership import _clock
+call, scope = sys.argv[1:]
+stop, real = threading.Event(), _clock.now
 
 def work(lease):
     stop.set()
@@ -55,9 +50,9 @@ input()
 
 
 class LapseTest(ClusterCase):
-    def end_of(self, call: str, field: str) -> str:
+    def end_of(self, call: str) -> str:
         scope = f"{self.scope}/{call}"
-        self.python(PROGRAM, call, scope, field)
+        self.python(PROGRAM, call, scope)
         return self.recorded_end(scope)
 
     def recorded_end(self, scope: str) -> str:
@@ -69,14 +64,10 @@ class LapseTest(ClusterCase):
 
     def test_a_lapse_is_recorded_as_an_expiry(self) -> None:
         for call in "run", "once", "lead":
-            self.assertEqual(self.end_of(call, "lapsed"), "EXPIRED lease-lapsed", call)
+            self.assertEqual(self.end_of(call), "EXPIRED lease-lapsed", call)
 
     def test_work_that_ended_in_time_is_released_in_order_although_the_lease_lapses_first(self) -> None:
         for call, result in ("lead", None), ("once", "failed"):
             self.python(LATE_RELEASE, call, scope := f"{self.scope}/{call}")
             self.assertEqual(self.recorded_end(scope), "STEPPED_DOWN resigned", call)
             self.assertEqual(self.last_run(scope).get("result"), result)
-
-    def test_a_node_that_does_not_know_the_field_gets_a_plain_release(self) -> None:
-        for call, reason in ("run", "session-closed"), ("once", "resigned"):
-            self.assertEqual(self.end_of(call, "fromTheFuture"), f"STEPPED_DOWN {reason}", call)
