@@ -79,7 +79,7 @@ func StableFor(p *logpb.Placement) time.Duration {
 }
 
 // LabelCapacity is the session label that limits how many scopes of [KindShard] the session leads and prepares for. A label
-// works with every client, and takes effect as soon as protocol 7 is active.
+// works with every client.
 const LabelCapacity = "shard-capacity"
 
 // CapacityOf returns the capacity that a session's labels state. It returns 0 if they state none, or an invalid one.
@@ -96,7 +96,7 @@ func CapacityOf(labels map[string]string) int {
 const LabelHoldsLocks = "holds-locks"
 
 // LabelPrepareTimeout is the session label that says for how many milliseconds the session may prepare for a handover, from
-// [MaxPrepare] to [MaxPrepareTimeout]. It takes effect as soon as protocol 10 is active.
+// [MaxPrepare] to [MaxPrepareTimeout].
 const LabelPrepareTimeout = "prepare-timeout-ms"
 
 // PrepareTimeoutOf returns the time to prepare that a session's labels state, within its bounds. It returns [MaxPrepare] if they

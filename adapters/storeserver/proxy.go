@@ -4,8 +4,7 @@ package storeserver
 
 import "github.com/omnirelay/leadership/internal/base/faultproxy"
 
-// Proxy injects network faults between a server and its clients. It is not an alias, because the compatibility check
-// reports that as a change of a released type.
+// Proxy injects network faults between a server and its clients.
 type Proxy struct{ *faultproxy.Proxy }
 
 // NewProxy listens on a free loopback port and forwards to target, host:port.

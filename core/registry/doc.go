@@ -17,7 +17,7 @@
 //   - internal/election decides who wins. It only reads the tables.
 //   - internal/apply executes the commands.
 //
-// The code in this package may change, as long as programs keep working. It has the queries, the
+// The code in this package may change, as long as documented programs keep working. It has the queries, the
 // explanations, the validation of commands, and the plans that the registrar proposes. It only reads
 // the tables. They change in [Registry.Apply], [Registry.ApplyMembers], [Registry.Relocate] and
 // [Registry.Limit] alone. Some methods forward to a frozen function. To give one another result,

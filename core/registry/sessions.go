@@ -182,7 +182,7 @@ func (g *Registry) FastMembers() []string {
 }
 
 // ExitDigestLabel is a session label that holds the [ExitDigest] of a secret key. The session's process gives the key
-// to a witness, which reveals it once the process has exited. A label works with nodes of every release.
+// to a witness, which reveals it once the process has exited.
 const ExitDigestLabel = "exit-digest"
 
 // ExitDigest returns the SHA-256 of an exit key, in hexadecimal.

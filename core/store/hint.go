@@ -8,8 +8,8 @@ import (
 )
 
 // Hints are cells through which the copies in direct mode help each other to be quicker. They are not part of the
-// registry: a fetch may miss the last ones, and any of them may be deleted. They sort after renewalsLast, where release 0.4 stops
-// reading. Their names have no further slash, because a driver may recognise renewals by it.
+// registry: a fetch may miss the last ones, and any of them may be deleted. They sort after renewalsLast.
+// Their names have no further slash, because a driver may recognise renewals by it.
 const hintsBegin = renewalsLast + "/"
 
 func (r *Renew) composeHints(change *Change) {

@@ -53,7 +53,7 @@ type dueCertificate struct {
 func dueCertificates(views []View, now time.Time) (due []dueCertificate, more bool) {
 	var all []trust.Certificate
 	for _, view := range views {
-		// The handshake also covers nodes before 0.9, and those that refuse the request.
+		// The handshake also covers the nodes that refuse the request.
 		if c := view.Certificate; c != nil && now.After(transport.RenewBy(c.NotBefore, c.NotAfter)) {
 			all = append(all, trust.Certificate{Holder: trust.Node, Name: cmp.Or(view.Name, "NODE"), Expires: c.NotAfter.UTC()})
 		}

@@ -108,7 +108,7 @@ var codes = map[Code]struct {
 	AuditGap:                 {Warning, 24 * time.Hour},
 	AuditRetentionShort:      {Warning, 0},
 
-	ShardsNotServed:     {Warning, 0}, // a node rates an outage by its age, unless the node is older than 1.0
+	ShardsNotServed:     {Warning, 0}, // a node rates an outage by its age
 	ScopeNotServed:      {Warning, 0},
 	ElectionsWait:       {Info, 0},
 	LeadersFailing:      {Warning, recently},

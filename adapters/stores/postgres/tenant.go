@@ -20,9 +20,9 @@ const (
 	tenantComment = "created for the application schema "
 )
 
-// tenant is the schema that a connection selects for the application. It never selects the registry: release 0.4 ignores
-// a search path, and would elect second leaders in the default schema. Instead, a new registry in the default schema notes
-// its tenant in a comment, and refuses the others.
+// tenant is the schema that a connection selects for the application. It never selects the registry, because existing
+// URLs with a search path would then find an empty one. Instead, a new registry in the default schema notes its tenant in
+// a comment, and refuses the others.
 type tenant struct {
 	name        string // empty: the connection selects none, which counts as defaultTenant
 	afterPublic bool   // defaultTenant, which name leaves out, comes first
