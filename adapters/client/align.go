@@ -26,16 +26,16 @@ func alignedInterval(sent time.Time, interval time.Duration) time.Duration {
 }
 
 // planKeepalive must be called when a keepalive leaves. mu is held.
-func (c *Client) planKeepalive(now core.Time) {
-	if _, machine := c.clock.(*clock.Clock); machine { // another clock need not run like the wall clock
-		c.alignAt = now.Add(alignedInterval(time.Now(), core.KeepaliveInterval(c.ttl())))
+func (s *session) planKeepalive(now core.Time) {
+	if _, machine := s.clock.(*clock.Clock); machine { // another clock need not run like the wall clock
+		s.alignAt = now.Add(alignedInterval(time.Now(), core.KeepaliveInterval(s.ttl())))
 	}
 }
 
 // alignKeepalive makes the next keepalive due if its slot has come. mu is held.
-func (c *Client) alignKeepalive(now core.Time) {
-	if now >= c.alignAt {
-		c.alignAt = core.Never
-		c.member.RenewEarly(now)
+func (s *session) alignKeepalive(now core.Time) {
+	if now >= s.alignAt {
+		s.alignAt = core.Never
+		s.own.member.RenewEarly(now)
 	}
 }

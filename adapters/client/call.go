@@ -15,21 +15,49 @@ import (
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/downgrade"
+	"github.com/omnirelay/leadership/internal/base/overtime"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/internal/trust/renewal"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Invoke implements [grpc.ClientConnInterface], so that a Client can be passed to generated code such as
-// [controlpb.NewLeadershipRegistryServiceClient].
-//
-// A call goes to the node that answered last, and then to the others in turn. If nodes are reachable but cannot
-// serve, Invoke retries until ctx ends. If none is reachable, it returns when it has tried each. A call may arrive
-// twice, so a write must have a request id.
-//
-// If a node refuses the credential of an older connection, Invoke repeats the call on a new one, which presents the current
-// certificate. If a node does not know the method, the error wraps [ErrUnsupported].
-func (c *Client) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
+// caller holds the connections to the nodes, and makes calls on them. It implements [grpc.ClientConnInterface].
+type caller struct {
+	*common
+	nodes     nodes
+	calls     *endpoints // of Invoke
+	conns     *connections
+	bulkConns *connections      // for lists and events; the same as conns if no renewal can wait behind them
+	contact   *overtime.Contact // with the nodes
+	link      func() linkStatus
+
+	learning bool // guarded by mu
+}
+
+func newCaller(shared *common, dial Dialer, contact *overtime.Contact) *caller {
+	c := &caller{common: shared, conns: newConnections(dial), contact: contact}
+	if c.bulkConns = c.conns; c.o.campaigns() && c.o.Copy == nil {
+		c.bulkConns = newConnections(dial)
+	}
+	c.nodes.configure(&c.o)
+	c.calls = c.nodes.inTurn(minCallPause, maxCallPause)
+	return c
+}
+
+func (c *caller) close() error { return errors.Join(c.conns.close(), c.bulkConns.close()) }
+
+// use returns the connection to an address for the member's stream. The caller must release it.
+func (c *caller) use(address string) (*connection, error) { return c.conns.use(address) }
+
+// prefer sends calls to the node that has welcomed the member, so that one connection will do.
+func (c *caller) prefer(address string) {
+	c.nodes.accepted.Store(true)
+	c.calls.prefer(address)
+}
+
+func (c *caller) awaitsRenewal(err error) bool { return c.nodes.awaitsRenewal(err) }
+
+func (c *caller) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
 	refused := false
@@ -81,7 +109,7 @@ func inOrder(failed map[string]error) (all []error) {
 }
 
 // invokeAt calls one node, and reports whether the call is worth repeating.
-func (c *Client) invokeAt(ctx context.Context, address, method string, args, reply any, options []grpc.CallOption) (retry bool, err error) {
+func (c *caller) invokeAt(ctx context.Context, address, method string, args, reply any, options []grpc.CallOption) (retry bool, err error) {
 	conn, err := c.poolFor(address, args).use(address)
 	if err != nil {
 		return false, err
@@ -129,7 +157,7 @@ func isList(request any) bool {
 
 // poolFor keeps a list off the connection that carries renewals. Behind a load balancer, the second connection may reach a node
 // that lacks this client's last write, so there only a linearizable list uses it.
-func (c *Client) poolFor(address string, request any) *connections {
+func (c *caller) poolFor(address string, request any) *connections {
 	read, ok := request.(interface{ GetLinearizable() bool })
 	if isList(request) && (ok && read.GetLinearizable() || !c.nodes.mayBalance(address)) {
 		return c.bulkConns
@@ -157,9 +185,7 @@ func withoutLongPoll(options []grpc.CallOption) []grpc.CallOption {
 	return slices.DeleteFunc(slices.Clone(options), func(o grpc.CallOption) bool { _, is := o.(longPoll); return is })
 }
 
-// NewStream implements [grpc.ClientConnInterface]. The stream ends when its node fails; [Client.Events] resumes on
-// another node instead.
-func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c *caller) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	address, _ := c.calls.pick(time.Now(), "")
 	pool := c.conns
 	if method == controlpb.LeadershipControlService_Subscribe_FullMethodName {
@@ -185,14 +211,14 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 // pooledStream retires a connection whose certificate is refused, so that the caller's next stream gets a new one.
 type pooledStream struct {
 	grpc.ClientStream
-	client *Client
+	caller *caller
 	conn   *connection
 }
 
 func (s pooledStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if s.conn.mayHaveOldCertificate(err) {
-		s.client.retireRefused(s.conn, err)
+		s.caller.retireRefused(s.conn, err)
 	}
 	return err
 }
@@ -209,7 +235,7 @@ func unanswered(err error) bool {
 }
 
 // keepUp has the client learn of nodes that come and go, and of their IP addresses, from its first use to its end.
-func (c *Client) keepUp() {
+func (c *caller) keepUp() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.learning || c.closing {
@@ -226,23 +252,23 @@ func (c *Client) keepUp() {
 }
 
 // prefetch resolves the names of all nodes, because a failover has no time for a slow name server.
-func (c *Client) prefetch() {
+func (c *caller) prefetch() {
 	if c.o.Dial == nil { // other dialers may not use DNS
 		resolve.Prefetch(c.nodes.all()...)
 	}
 }
 
 // learn finds out which nodes there are: those of the options may all be replaced one day.
-func (c *Client) learn() {
+func (c *caller) learn() {
 	ctx, cancel := context.WithTimeout(c.ctx, callWithin) // nodes that are slow are left alone until the next time
 	defer cancel()
 	c.mu.Lock()
-	attached, member := c.link, c.started
+	link := c.link()
 	c.mu.Unlock()
 	var conn grpc.ClientConnInterface = c
-	if attached != nil {
-		conn = attached.conn
-	} else if member {
+	if link.attached {
+		conn = link.conn
+	} else if link.wanted {
 		return // the member is looking for a node, and another connection would only add to the load
 	}
 	answer, err := controlpb.NewLeadershipMeshServiceClient(conn).ListNodes(ctx, &controlpb.ListNodesRequest{})

@@ -43,7 +43,7 @@ func TestCallsFollowTheNodes(t *testing.T) {
 		r.mu.Lock()
 		r.nodes = []string{late.address}
 		r.mu.Unlock()
-		c.learn()
+		c.caller.learn()
 		for i, n := range nodes {
 			n.stop()
 			if err := declare(t.Context(), c, "d"+strings.Repeat("d", i)); err != nil {

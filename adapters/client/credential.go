@@ -13,19 +13,12 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/adapters/watched"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/trust/tokenfile"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // MemberID returns the id under which this process campaigns. If the nodes choose it (see [Options.MemberID]), it is
 // empty until the client campaigns and a node has answered.
-func (c *Client) MemberID() string {
-	if learned := c.learnedMember.Load(); learned != nil {
-		return *learned
-	}
-	return c.o.MemberID
-}
+func (c *Client) MemberID() string { return c.memberID() }
 
 // campaigns reports whether the client can be a member.
 func (o *Options) campaigns() bool { return o.MemberID != "" || o.learnsMember }
@@ -117,17 +110,6 @@ func onlyCluster(config *tls.Config, cluster string) *tls.Config {
 	}
 	return config
 }
-
-// accepted records that a node has accepted the credential. The member never changes, because the session belongs to it.
-func (c *Client) accepted(w *controlpb.Welcome) {
-	c.nodes.accepted.Store(true)
-	if id := w.GetMemberId(); c.o.learnsMember && id != "" {
-		c.learnedMember.CompareAndSwap(nil, &id)
-	}
-}
-
-// nameMember completes a request that was made before the member was known.
-func (c *Client) nameMember(open *logpb.OpenSession) { open.MemberId = c.MemberID() }
 
 // awaitsRenewal reports whether a node has refused a credential that was valid before. It has probably expired, and
 // its renewal may only be late.

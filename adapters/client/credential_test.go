@@ -47,7 +47,7 @@ func TestAnAnsweredCallAlsoProvesTheCredential(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "alice", []*node{newRegistry(t).serve()})
 		_, err := controlpb.NewLeadershipMeshServiceClient(c).ListNodes(t.Context(), &controlpb.ListNodesRequest{})
-		if err != nil || !c.nodes.awaitsRenewal(status.Error(codes.Unauthenticated, "expired")) {
+		if err != nil || !c.caller.nodes.awaitsRenewal(status.Error(codes.Unauthenticated, "expired")) {
 			t.Errorf("an expiry would end a waiting job; the call returned %v", err)
 		}
 	})

@@ -52,14 +52,14 @@ func TestAbandonedDeclarationsAreForgotten(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "m", []*node{newRegistry(t, "known").serve()})
 		c.mu.Lock()
-		c.declaring = true // as while an earlier request waits for a node that can serve
+		c.declarer.declaring = true // as while an earlier request waits for a node that can serve
 		c.mu.Unlock()
 		over, end := context.WithCancel(t.Context())
 		end()
 		if err := c.Declare(over, Scope{ID: "new"}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%v, want that it was given up", err)
 		}
-		if n := len(c.declarations); n > 0 {
+		if n := len(c.declarer.declarations); n > 0 {
 			t.Errorf("%d declarations wait for nobody", n)
 		}
 	})

@@ -22,7 +22,7 @@ func (c *Client) RunAndDrain(ctx context.Context, scopes []Scope, within time.Du
 	if within == 0 || len(scopes) == 0 || ctx.Err() != nil {
 		return c.Run(ctx, scopes, f)
 	}
-	r := c.newRun(context.WithoutCancel(ctx), f)
+	r := c.runner.newRun(context.WithoutCancel(ctx), f)
 	defer r.cancel(nil)
 	if err := r.begin(scopes); err != nil {
 		return fmt.Errorf("client: Run: %w", err)
@@ -43,15 +43,15 @@ func (c *Client) RunAndDrain(ctx context.Context, scopes []Scope, within time.Du
 // drain stops campaigning, and waits until every scope is handed over. That includes the answers to the resignations: if the
 // end of the session overtook them, the registry would elect without regard to who has prepared.
 func (r *run) drain(within time.Duration) {
-	c := r.client
-	c.mu.Lock()
+	rn := r.runner
+	rn.mu.Lock()
 	led := core.SortedKeys(r.calls)
 	for _, sel := range r.selectors {
-		c.member.Drain(sel)
+		rn.own.member.Drain(sel)
 	}
 	r.selectors = nil
-	c.mu.Unlock()
-	c.poke()
+	rn.mu.Unlock()
+	rn.own.poke()
 	ctx, cancel := context.WithTimeout(r.ctx, within)
 	defer cancel()
 	for r.awaitsSuccessors(led) {
@@ -59,14 +59,14 @@ func (r *run) drain(within time.Duration) {
 			continue
 		}
 		if r.ctx.Err() == nil {
-			c.logger.Warn("not all successors have prepared in time; releasing the remaining scopes", "within", within)
+			rn.logger.Warn("not all successors have prepared in time; releasing the remaining scopes", "within", within)
 		}
 		return
 	}
 }
 
 func (r *run) awaitsSuccessors(led []string) bool {
-	r.client.mu.Lock()
-	defer r.client.mu.Unlock()
+	r.runner.mu.Lock()
+	defer r.runner.mu.Unlock()
 	return len(r.calls) > 0 || slices.ContainsFunc(led, r.member.Resigning)
 }

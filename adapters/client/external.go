@@ -24,8 +24,8 @@ func ReportFailure(ctx context.Context) {
 // withLease calls f with mu held, if ctx comes from Run.
 func withLease(ctx context.Context, f func(*leaseContext)) {
 	if l, ok := ctx.Value(leaseKey{}).(*leaseContext); ok {
-		l.client.mu.Lock()
-		defer l.client.mu.Unlock()
+		l.runner.mu.Lock()
+		defer l.runner.mu.Unlock()
 		f(l)
 	}
 }

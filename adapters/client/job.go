@@ -121,12 +121,12 @@ func JobRunOf(ctx context.Context) (JobRun, bool) {
 // Concurrent calls on one client for the same scope take turns, by priority and then by order of arrival. Once ctx has ended,
 // RunJob returns within 0.2 s, unless f is running or its success is being recorded.
 func (c *Client) RunJob(ctx context.Context, j Job, f func(ctx context.Context, t Token) error) (ran bool, err error) {
-	return c.runJob(ctx, "RunJob", j, f)
+	return c.jobs.run(ctx, "RunJob", j, f)
 }
 
 // Once is [Client.RunJob] for a named key, such as a date or a version, without limits.
 func (c *Client) Once(ctx context.Context, scope Scope, key string, f func(ctx context.Context, t Token) error) (ran bool, err error) {
-	return c.runJob(ctx, "Once", Job{Scope: scope, Key: key}, f)
+	return c.jobs.run(ctx, "Once", Job{Scope: scope, Key: key}, f)
 }
 
 // OncePer is [Client.RunJob] for periods of a fixed length in UTC, without limits. The period is a [Period.Duration], and
@@ -135,5 +135,5 @@ func (c *Client) OncePer(ctx context.Context, scope Scope, period time.Duration,
 	if err := core.CheckJobPeriod("period", period); err != nil {
 		return false, fmt.Errorf("client: Once: %w", err)
 	}
-	return c.runJob(ctx, "Once", Job{Scope: scope, Period: Period{Duration: period}}, f)
+	return c.jobs.run(ctx, "Once", Job{Scope: scope, Period: Period{Duration: period}}, f)
 }

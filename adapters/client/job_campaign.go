@@ -13,7 +13,7 @@ import (
 // campaign waits as a candidate, under the client's own session. It returns when the key has run or ctx has ended.
 func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 	j.enter(jobCampaigning)
-	r := j.client.newRun(ctx, nil)
+	r := j.jobs.runner.newRun(ctx, nil)
 	defer r.cancel(nil)
 	r.job, r.f = j, func(ctx context.Context, t Token) error {
 		if j.Scope.AsLock {
@@ -27,9 +27,9 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 		return j.work(ctx, r, t, begun.GetAttempts())
 	}
 	err := r.begin([]Scope{j.Scope})
-	j.client.mu.Lock()
+	j.jobs.mu.Lock()
 	j.passGrants() // of a take whose answer was lost
-	j.client.mu.Unlock()
+	j.jobs.mu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -43,17 +43,17 @@ func (j *jobCall) campaign(ctx context.Context, stopWatching func()) error {
 // begin asks the registry for permission to run the key under a leadership. Without it, the answer is nil, and the error says
 // whether to back off before the next election.
 func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginRunResponse, error) {
-	c := j.client
+	js := j.jobs
 	j.enter(jobBeginning)
 	request := &controlpb.BeginRunRequest{
 		RequestId: rand.Text(), Session: uint64(t.Session), Scope: t.Scope, FenceToken: t.Fence,
 		Key: j.run.Key, Period: j.period, Schedule: j.schedule, MaxAttempts: uint32(j.Attempts), Since: j.since.Load(),
 		MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
 	}
-	answer, err := controlpb.NewLeadershipJobServiceClient(c).BeginRun(ctx, request)
+	answer, err := controlpb.NewLeadershipJobServiceClient(js.service).BeginRun(ctx, request)
 	allowed, over := err == nil && !answer.GetCompleted(), ctx.Err() != nil
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	if allowed || err != nil && j.finalRefusal(err) == nil { // the answer may have been lost
 		j.begun = t.Fence
 	}

@@ -30,44 +30,44 @@ func (j *jobCall) awaitTurn(ctx context.Context) error {
 
 // joinLine reports whether the call has got the turn at once.
 func (j *jobCall) joinLine() bool {
-	c, scope := j.client, j.Scope.ID
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.jobs.calls[scope] == nil {
-		c.jobs.calls[scope] = j
+	js, scope := j.jobs, j.Scope.ID
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if js.calls[scope] == nil {
+		js.calls[scope] = j
 		return true
 	}
-	line := c.jobs.lines[scope]
+	line := js.lines[scope]
 	place := len(line)
 	for place > 0 && line[place-1].Scope.Priority < j.Scope.Priority {
 		place--
 	}
-	c.jobs.lines[scope] = slices.Insert(line, place, j)
+	js.lines[scope] = slices.Insert(line, place, j)
 	return false
 }
 
 func (j *jobCall) hasTurn() bool {
-	j.client.mu.Lock()
-	defer j.client.mu.Unlock()
-	return j.client.jobs.calls[j.Scope.ID] == j
+	j.jobs.mu.Lock()
+	defer j.jobs.mu.Unlock()
+	return j.jobs.calls[j.Scope.ID] == j
 }
 
 // leaveLine gives up the call's place, or passes its turn on.
 func (j *jobCall) leaveLine() {
-	c, scope := j.client, j.Scope.ID
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	line := c.jobs.lines[scope]
+	js, scope := j.jobs, j.Scope.ID
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	line := js.lines[scope]
 	switch {
-	case c.jobs.calls[scope] != j:
+	case js.calls[scope] != j:
 		line = slices.DeleteFunc(line, func(other *jobCall) bool { return other == j })
 	case len(line) == 0:
-		delete(c.jobs.calls, scope)
+		delete(js.calls, scope)
 	default:
 		close(line[0].turn)
-		c.jobs.calls[scope], line = line[0], line[1:]
+		js.calls[scope], line = line[0], line[1:]
 	}
-	if c.jobs.lines[scope] = line; len(line) == 0 {
-		delete(c.jobs.lines, scope)
+	if js.lines[scope] = line; len(line) == 0 {
+		delete(js.lines, scope)
 	}
 }

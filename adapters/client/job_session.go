@@ -3,7 +3,6 @@ package client
 import (
 	"crypto/rand"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -21,19 +20,6 @@ const (
 	maxJobMessages = 4 * core.MaxStands
 )
 
-// jobs is the state of a client's jobs. The client's mu guards it.
-type jobs struct {
-	calls    map[string]*jobCall   // by scope, the call whose turn it is
-	lines    map[string][]*jobCall // by scope, the calls that wait for their turn
-	early    []*jobCall            // the calls that wait for their period to begin
-	strays   map[string]bool       // see noteStray
-	sessions []*jobSession         // only in direct mode
-	opening  string                // the request id that concurrent takes share, so that they open one session
-	takes    int                   // in progress
-	busy     sync.WaitGroup        // counts the sessions and the takes
-	unclosed error
-}
-
 // jobSession keeps a session that the service has opened for runs. It never campaigns. After a lost lease it opens
 // another session, which releases the old one's scopes and reports their results.
 type jobSession struct {
@@ -50,11 +36,11 @@ type jobSession struct {
 }
 
 // sessionsForRuns lists the sessions under which a run may begin. mu is held.
-func (c *Client) sessionsForRuns() (ids []uint64) {
-	if id := c.member.Session(); id != 0 {
+func (js *jobs) sessionsForRuns() (ids []uint64) {
+	if id := js.own.member.Session(); id != 0 {
 		ids = append(ids, uint64(id))
 	}
-	for _, s := range c.jobs.sessions {
+	for _, s := range js.sessions {
 		if s.ending.IsZero() && s.member.Session() == s.first {
 			ids = append(ids, uint64(s.first))
 		}
@@ -63,48 +49,49 @@ func (c *Client) sessionsForRuns() (ids []uint64) {
 }
 
 // refreshSessions keeps a repeated request from naming a session that was lost meanwhile.
-func (c *Client) refreshSessions(r *controlpb.TakeRunRequest) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r.Sessions = c.sessionsForRuns()
+func (js *jobs) refreshSessions(r *controlpb.TakeRunRequest) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	r.Sessions = js.sessionsForRuns()
 }
 
 // holderOf returns the holder of the session of a run, and adopts that session if it is new. mu is held.
-func (c *Client) holderOf(opened *controlpb.OpenSessionResponse, offered []uint64) (*holder, error) {
+func (js *jobs) holderOf(opened *controlpb.OpenSessionResponse, offered []uint64) (*holder, error) {
 	id := core.SessionID(opened.GetSession())
-	if i := slices.IndexFunc(c.jobs.sessions, func(s *jobSession) bool { return s.first == id }); i >= 0 {
-		c.jobs.sessions[i].usedAt = time.Now()
-		return &c.jobs.sessions[i].holder, nil
+	if i := slices.IndexFunc(js.sessions, func(s *jobSession) bool { return s.first == id }); i >= 0 {
+		js.sessions[i].usedAt = time.Now()
+		return &js.sessions[i].holder, nil
 	}
-	if c.o.Copy == nil || slices.Contains(offered, uint64(id)) {
-		return &c.holder, nil
+	if js.o.Copy == nil || slices.Contains(offered, uint64(id)) {
+		return js.own, nil
 	}
-	return c.adopt(opened)
+	return js.adopt(opened)
 }
 
 // adopt starts to renew a new session. mu is held.
-func (c *Client) adopt(opened *controlpb.OpenSessionResponse) (_ *holder, err error) {
+func (js *jobs) adopt(opened *controlpb.OpenSessionResponse) (_ *holder, err error) {
 	s := &jobSession{
-		holder: holder{clock: c.clock, wake: make(chan struct{}, 1)}, inbox: make(chan core.ReplicaMessage, maxJobMessages),
+		holder: holder{clock: js.clock, wake: make(chan struct{}, 1)}, inbox: make(chan core.ReplicaMessage, maxJobMessages),
 		first: core.SessionID(opened.GetSession()), ttl: opened.GetTtl().AsDuration(), usedAt: time.Now(),
 	}
-	config := c.o.memberConfig()
-	config.TTL, config.Backoff, config.Prepares = s.ttl, c.o.TTL/10, false
+	config := js.o.memberConfig()
+	config.TTL, config.Backoff, config.Prepares = s.ttl, js.o.TTL/10, false
 	config.RenewalLead = opened.GetLease().AsDuration() - opened.GetKeepaliveInterval().AsDuration()
-	if s.member, err = lease.NewMember(config, c.clock.Now()); err != nil {
+	if s.member, err = lease.NewMember(config, js.clock.Now()); err != nil {
 		return nil, err
 	}
-	if s.link, err = c.o.Copy.(copylink.Replica[core.MemberMessage, core.ReplicaMessage]).Attach(s.deliver); err != nil {
+	if s.link, err = js.o.Copy.(copylink.Replica[core.MemberMessage, core.ReplicaMessage]).Attach(s.deliver); err != nil {
 		return nil, err
 	}
-	s.member.Adopt(s.first, opened.GetRevision(), c.o.TTL)
+	s.member.Adopt(s.first, opened.GetRevision(), js.o.TTL)
 	s.transmit = func(_ core.Time, m core.MemberMessage) {
-		if !c.withholds(m) && len(s.outbox) < maxJobMessages {
+		if !js.runner.withholds(m) && len(s.outbox) < maxJobMessages {
 			s.outbox = append(s.outbox, m)
 		}
 	}
-	c.jobs.sessions, c.jobs.opening = append(c.jobs.sessions, s), rand.Text()
-	c.jobs.busy.Go(func() { c.keep(s) })
+	js.sessions, js.opening = append(js.sessions, s), rand.Text()
+	js.runner.addHolder(&s.holder)
+	js.busy.Go(func() { js.keep(s) })
 	return &s.holder, nil
 }
 
@@ -117,9 +104,9 @@ func (s *jobSession) deliver(m core.ReplicaMessage) {
 }
 
 // keep drives a job session until it has ended.
-func (c *Client) keep(s *jobSession) {
+func (js *jobs) keep(s *jobSession) {
 	defer s.link.Detach()
-	for pause, open := c.turnOf(s); open; pause, open = c.turnOf(s) {
+	for pause, open := js.turnOf(s); open; pause, open = js.turnOf(s) {
 		select {
 		case <-s.wake:
 		case <-time.After(pause):
@@ -128,39 +115,40 @@ func (c *Client) keep(s *jobSession) {
 }
 
 // turnOf does what is due for a job session, and returns how long nothing will be.
-func (c *Client) turnOf(s *jobSession) (pause time.Duration, open bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (js *jobs) turnOf(s *jobSession) (pause time.Duration, open bool) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	for range len(s.inbox) {
-		m, now := <-s.inbox, c.clock.Now()
+		m, now := <-s.inbox, js.clock.Now()
 		s.member.Step(now, m)
-		c.flushOf(&s.holder, now)
+		js.runner.flush(&s.holder, now)
 	}
-	now := c.clock.Now()
+	now := js.clock.Now()
 	s.member.Tick(now)
-	c.flushOf(&s.holder, now)
+	js.runner.flush(&s.holder, now)
 	for len(s.outbox) > 0 && s.link.Send(s.outbox[0]) {
 		s.outbox = s.outbox[1:]
 	}
-	if c.closeIfUnused(s) {
-		c.jobs.sessions = slices.DeleteFunc(c.jobs.sessions, func(other *jobSession) bool { return other == s })
+	if js.closeIfUnused(s) {
+		js.sessions = slices.DeleteFunc(js.sessions, func(other *jobSession) bool { return other == s })
+		js.runner.removeHolder(&s.holder)
 		return 0, false
 	}
 	if pause = turnEvery; len(s.outbox) > 0 {
 		pause = time.Millisecond
 	}
-	return max(0, min(min(s.member.Deadline(), c.watchLease(&s.holder, now)).Sub(now), pause)), true
+	return max(0, min(min(s.member.Deadline(), js.runner.watchLease(&s.holder, now)).Sub(now), pause)), true
 }
 
 // closeIfUnused reports whether the client is done with a session. While the process goes on, it tries to close it for as long as
 // the lease could last, because the session may still hold a scope. mu is held.
-func (c *Client) closeIfUnused(s *jobSession) bool {
-	if slices.ContainsFunc(c.runs, func(r *run) bool { return r.holder == &s.holder }) {
+func (js *jobs) closeIfUnused(s *jobSession) bool {
+	if js.runner.uses(&s.holder) {
 		s.usedAt = time.Now()
 		return false
 	}
 	if s.ending.IsZero() {
-		if c.jobs.takes > 0 || !c.closing && time.Since(s.usedAt) < keepJobSession { // a take may begin a run under it
+		if js.takes > 0 || !js.closing && time.Since(s.usedAt) < keepJobSession { // a take may begin a run under it
 			return false
 		}
 		s.ending, s.late = time.Now(), s.member.Reporting("")
@@ -168,20 +156,20 @@ func (c *Client) closeIfUnused(s *jobSession) bool {
 	if s.member.Session() != 0 && !s.member.Reporting("") { // otherwise the next session must first replace the lost one, or report
 		s.member.Close()
 	}
-	if c.closing && !s.member.Closed() && time.Since(s.ending) >= min(s.ttl, closeWithin) {
-		c.jobs.unclosed = errUnclosed
+	if js.closing && !s.member.Closed() && time.Since(s.ending) >= min(s.ttl, closeWithin) {
+		js.unclosed = errUnclosed
 		return true
 	}
 	return s.member.Closed() || time.Since(s.ending) >= s.ttl && (!s.late || time.Since(s.ending) >= outlastStore)
 }
 
-// closeJobSessions is part of Close. All runs must be over.
-func (c *Client) closeJobSessions() error {
-	c.mu.Lock()
-	for h := range c.holders {
-		h.poke()
+// close is part of Close. All runs must be over.
+func (js *jobs) close() error {
+	js.mu.Lock()
+	for _, s := range js.sessions {
+		s.poke()
 	}
-	c.mu.Unlock()
-	c.jobs.busy.Wait()
-	return c.jobs.unclosed
+	js.mu.Unlock()
+	js.busy.Wait()
+	return js.unclosed
 }

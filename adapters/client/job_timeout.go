@@ -1,63 +1,37 @@
 package client
 
-import (
-	"slices"
-
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-)
-
-func (c *Client) registryContact() *overtime.Contact {
-	if c.o.Copy != nil {
-		return c.o.Copy.Contact()
-	}
-	return c.contact
-}
-
-func (c *Client) noteAnswer() {
-	c.contact.SetFailing(false)
-	c.contact.Heard()
-}
+import "slices"
 
 // markEarly denies the call overtime until unmark is called, because no try can begin before its period does.
 func (j *jobCall) markEarly() (unmark func()) {
-	c := j.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.jobs.early = append(c.jobs.early, j)
+	js := j.jobs
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	js.early = append(js.early, j)
 	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.jobs.early = slices.DeleteFunc(c.jobs.early, func(other *jobCall) bool { return other == j })
+		js.mu.Lock()
+		defer js.mu.Unlock()
+		js.early = slices.DeleteFunc(js.early, func(other *jobCall) bool { return other == j })
 	}
 }
 
-// hasWon reports whether a take has won a scope.
-func (c *Client) hasWon(scope string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	j := c.jobs.calls[scope]
+// isEarly reports whether a call for a scope waits for its period to begin. mu is held.
+func (js *jobs) isEarly(scope string) bool {
+	return slices.ContainsFunc(js.early, func(j *jobCall) bool { return j.Scope.ID == scope })
+}
+
+// hasWon reports whether a take has won a scope. mu is held.
+func (js *jobs) hasWon(scope string) bool {
+	j := js.calls[scope]
 	return j != nil && j.hasWon.Load()
 }
 
-// endWait keeps a job that watches a scope from taking it. It reports whether the client has won the scope, or may yet win it with its
-// first try or a request that is under way. The call runs in another goroutine, which may not have got as far as its first try.
-func (c *Client) endWait(scope string) (mayWin bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if j := c.jobs.calls[scope]; j != nil && j.state != jobCampaigning {
-		j.timedOut.Store(true)
-		return j.state != jobWatching
+// endWait is [waits.endWait] for a call that does not campaign. Without one, it decides nothing. mu is held.
+func (js *jobs) endWait(scope string) (mayWin, decided bool) {
+	j := js.calls[scope]
+	if j == nil || j.state == jobCampaigning {
+		return false, false
 	}
-	now := c.clock.Now()
-	if _, holds := c.member.Holds(scope, now); holds {
-		return true
-	}
-	stands := slices.ContainsFunc(c.runs, func(r *run) bool {
-		return slices.ContainsFunc(r.selectors, func(sel *logpb.Selector) bool { return sel.GetId() == scope })
-	})
-	if !stands {
-		return !slices.ContainsFunc(c.jobs.early, func(j *jobCall) bool { return j.Scope.ID == scope })
-	}
-	return !isLimit(c.trouble) && (c.member.Until(now) <= now || c.member.Unanswered(scope))
+	j.timedOut.Store(true)
+	return j.state != jobWatching, true
 }

@@ -42,7 +42,7 @@ func (j *jobCall) checkTimer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollFor)
 	defer cancel()
 	request := &controlpb.AwaitKeyRequest{Scope: j.Scope.ID, Key: j.run.Key, Period: j.period, Schedule: j.schedule, Timer: j.timer}
-	if _, err := controlpb.NewLeadershipJobKeyServiceClient(j.client).AwaitKey(ctx, request); status.Code(err) == codes.InvalidArgument {
+	if _, err := controlpb.NewLeadershipJobKeyServiceClient(j.jobs.service).AwaitKey(ctx, request); status.Code(err) == codes.InvalidArgument {
 		return fmt.Errorf("%s%.0w", status.Convert(err).Message(), err) // without gRPC's prefix, because cron mails this text
 	}
 	return nil

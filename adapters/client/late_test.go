@@ -72,14 +72,14 @@ func TestABackOffThatIsTooOldIsRepeatedAndForgotten(t *testing.T) {
 			}
 		})
 		c.mu.Lock()
-		c.member.Rest("b")
+		c.session.own.member.Rest("b")
 		c.mu.Unlock()
-		c.poke()
+		c.session.poke()
 		poll.Within(t, within, "the request is repeated with the new base", repeated.Load)
 		poll.Within(t, within, "no request is awaited", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return len(c.asked) == 0
+			return len(c.runner.asked) == 0
 		})
 	})
 }

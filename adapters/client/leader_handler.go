@@ -20,7 +20,7 @@ func (c *Client) LeaderHandler(scope string) http.Handler {
 		switch {
 		case invalid != nil:
 			http.Error(w, invalid.Error(), http.StatusInternalServerError)
-		case !c.serves(scope):
+		case !c.runner.serves(scope):
 			http.Error(w, "not leading", http.StatusServiceUnavailable)
 		default:
 			fmt.Fprintln(w, "leading")
@@ -29,12 +29,12 @@ func (c *Client) LeaderHandler(scope string) http.Handler {
 }
 
 // serves reports whether this process leads a scope and has not been told to stop.
-func (c *Client) serves(scope string) bool {
-	_, holds := c.Holds(scope)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, own := c.member.Holds(scope, c.clock.Now()); own && c.lapsed() {
+func (rn *runner) serves(scope string) bool {
+	_, holds := rn.holds(scope)
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	if _, own := rn.own.member.Holds(scope, rn.clock.Now()); own && rn.own.lapsed() {
 		return false
 	}
-	return holds && !slices.ContainsFunc(c.runs, func(r *run) bool { return r.calls[scope] != nil && r.calls[scope].Context.Err() != nil })
+	return holds && !slices.ContainsFunc(rn.runs, func(r *run) bool { return r.calls[scope] != nil && r.calls[scope].Context.Err() != nil })
 }

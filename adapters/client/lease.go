@@ -17,7 +17,7 @@ import (
 type leaseContext struct {
 	context.Context // ends by end, and carries the authority
 	end             context.CancelCauseFunc
-	client          *Client
+	runner          *runner
 	run             *run
 	holder          *holder
 	token           Token
@@ -26,7 +26,7 @@ type leaseContext struct {
 	lost            chan struct{} // closed when held becomes false
 	toldStuck       atomic.Bool   // Options.OnStuck was called
 
-	// Guarded by the client's mu.
+	// Guarded by mu.
 	held     bool                // to be given up when the function returns
 	grace    *time.Timer         // releases the scope; see limitStop
 	stuck    *time.Timer         // runs since the context ended
@@ -46,8 +46,8 @@ func Progress(ctx context.Context, within time.Duration) error {
 		return err
 	}
 	l := ctx.Value(leaseKey{}).(*leaseContext)
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
 	stopTimer(l.progress)
 	l.progress = time.AfterFunc(within, func() { l.exceed(ErrNoProgress) })
 	return nil
@@ -59,15 +59,15 @@ func stopTimer(t *time.Timer) {
 	}
 }
 
-func newLeaseContext(parent context.Context, c *Client, t Token) *leaseContext {
+func newLeaseContext(parent context.Context, rn *runner, t Token) *leaseContext {
 	ctx, end := context.WithCancelCause(parent)
 	return &leaseContext{
 		Context: fence.With(ctx, fence.Authority{Scope: t.Scope, Fence: t.Fence, Term: t.Term, Leader: t.LeaderID}),
-		end:     end, client: c, holder: &c.holder, token: t, held: true, lost: make(chan struct{}),
+		end:     end, runner: rn, holder: rn.own, token: t, held: true, lost: make(chan struct{}),
 	}
 }
 
-// lose records that the leadership is over. The client's mu is held.
+// lose records that the leadership is over. mu is held.
 func (l *leaseContext) lose() {
 	if l.held {
 		l.held = false
@@ -75,11 +75,11 @@ func (l *leaseContext) lose() {
 	}
 }
 
-// reportLoss logs, once, that the leadership has ended before its function returned. The client's mu is held.
+// reportLoss logs, once, that the leadership has ended before its function returned. mu is held.
 func (l *leaseContext) reportLoss(cause error) {
 	if l.held && !l.reported {
 		l.reported = true
-		l.client.logger.Warn("lost the lease", "scope", l.token.Scope, "fence", l.token.Fence, "cause", cause)
+		l.runner.logger.Warn("lost the lease", "scope", l.token.Scope, "fence", l.token.Fence, "cause", cause)
 	}
 }
 
@@ -87,7 +87,7 @@ func (l *leaseContext) endedByLapse() bool {
 	return errors.Is(context.Cause(l.Context), ErrLeaseLapsed)
 }
 
-// markLapsed has the end of the leadership recorded as an expiry. The client's mu is held.
+// markLapsed has the end of the leadership recorded as an expiry. mu is held.
 func (l *leaseContext) markLapsed() {
 	l.holder.member.MarkLapsed(l.token.Scope, l.token.Fence)
 }
@@ -125,7 +125,7 @@ func Leading(ctx context.Context) error {
 	if !ok {
 		return fmt.Errorf("%w: the context does not come from Run", ErrNotLeading)
 	}
-	if t, holds := l.client.Holds(l.token.Scope); !holds || t.Fence != l.token.Fence {
+	if t, holds := l.runner.holds(l.token.Scope); !holds || t.Fence != l.token.Fence {
 		return fmt.Errorf("%w: %s under fence %d", ErrNotLeading, l.token.Scope, l.token.Fence)
 	}
 	return nil

@@ -20,11 +20,15 @@ import (
 //
 // Once ctx has ended and f is not running, Lock returns within 0.2 s. The client then completes the release by itself.
 func (c *Client) Lock(ctx context.Context, scope Scope, f func(ctx context.Context, t Token) error) error {
+	return c.jobs.lock(ctx, scope, f)
+}
+
+func (js *jobs) lock(ctx context.Context, scope Scope, f func(ctx context.Context, t Token) error) error {
 	if scope.ID == "" {
 		return errors.New("client: Lock: scope: a lock needs one scope; set its ID")
 	}
 	scope.AsLock = true
-	j := c.newCall(ctx, Job{Scope: scope, FailAtLimit: scope.NoWait}, f)
+	j := js.newCall(ctx, Job{Scope: scope, FailAtLimit: scope.NoWait}, f)
 	_, invalid := scope.selector()
 	err := cmp.Or(context.Cause(ctx), invalid)
 	if err == nil {
@@ -34,13 +38,4 @@ func (c *Client) Lock(ctx context.Context, scope Scope, f func(ctx context.Conte
 		return fmt.Errorf("client: Lock: %w", err)
 	}
 	return j.result
-}
-
-// failAtLimit ends the locks and jobs that must not wait for room for a session. mu is held.
-func (c *Client) failAtLimit(err error) {
-	for _, r := range c.runs {
-		if r.job != nil && r.job.FailAtLimit && r.job.state == jobCampaigning {
-			r.fail(err)
-		}
-	}
 }

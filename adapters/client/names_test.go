@@ -30,7 +30,7 @@ func TestAllEndpointsAreResolvedInAdvance(t *testing.T) {
 			o.Endpoints = append(o.Endpoints, name.In(r.serveOnLoopback().address))
 		}
 	})
-	c.keepUp()
+	c.caller.keepUp()
 	for _, name := range names {
 		poll.Until(t, "a query for "+name.Host, name.Asked)
 	}

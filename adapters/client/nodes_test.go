@@ -21,12 +21,14 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
+func (c *Client) uplink() *uplink { return c.session.uplink.(*uplink) }
+
 // attachedTo is the node that the client is attached to, nil when to none of these.
 func attachedTo(c *Client, nodes ...*node) *node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range nodes {
-		if c.link != nil && c.link.address == n.address {
+		if c.uplink().link != nil && c.uplink().link.address == n.address {
 			return n
 		}
 	}
@@ -38,7 +40,7 @@ func renewed(c *Client) bool {
 	held := c.Held()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.link != nil && c.link.answered && len(held) > 0 && held[0].Remaining > c.o.TTL*9/10
+	return c.uplink().link != nil && c.uplink().link.answered && len(held) > 0 && held[0].Remaining > c.o.TTL*9/10
 }
 
 func other(n *node, nodes []*node) *node {
@@ -89,7 +91,7 @@ func TestNodesThatDoNotAnswerAreNotWaitedFor(t *testing.T) {
 		r := newRegistry(t, "a")
 		nodes := []*node{r.serve(), r.serve(), r.serve()}
 		c := newClient(t, "alice", nodes, longLease)
-		c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address, nodes[2].address}) // not shuffled
+		c.caller.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address, nodes[2].address}) // not shuffled
 		begun := next(t, "a call", stand(t, c, "a").begun)
 		for _, n := range nodes[:2] {
 			n.change(func() { n.mute = true })
@@ -111,23 +113,23 @@ func TestASlowNodeIsGivenTime(t *testing.T) {
 			l.send(nil, 0, core.Never-1)
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.link = l
-			c.heard(core.Time(after), l)
-			c.link = nil
+			c.uplink().link = l
+			c.uplink().heard(core.Time(after), l)
+			c.uplink().link = nil
 		}
 		for _, tc := range []struct{ answer, patience time.Duration }{
 			{0, ttl / 5},
 			{100 * time.Millisecond, ttl/5 + 100*time.Millisecond},
 			{700 * time.Millisecond, 2 * ttl / 5},
 		} {
-			if answered(tc.answer); c.patience() != tc.patience {
-				t.Errorf("after an answer that took %v it waits for %v, want %v", tc.answer, c.patience(), tc.patience)
+			if answered(tc.answer); c.uplink().patience() != tc.patience {
+				t.Errorf("after an answer that took %v it waits for %v, want %v", tc.answer, c.uplink().patience(), tc.patience)
 			}
 		}
 		for range 50 {
 			answered(time.Millisecond)
 		}
-		if got := c.patience(); got > ttl/4 {
+		if got := c.uplink().patience(); got > ttl/4 {
 			t.Errorf("after many quick answers it still waits for %v", got)
 		}
 	})
@@ -141,13 +143,13 @@ func TestARenewalOfALongLeaseIsWaitedFor(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for number, want := range map[uint64]time.Duration{1: time.Second, 2: 6 * time.Second} {
-			c.link = &link{silentAt: core.Never, answered: true}
-			c.send(0, core.MemberMessage{Keepalive: &core.Keepalive{Session: 1, Number: number}})
-			if got := time.Duration(c.link.silentAt); got != want {
+			c.uplink().link = &link{silentAt: core.Never, answered: true}
+			c.session.send(0, core.MemberMessage{Keepalive: &core.Keepalive{Session: 1, Number: number}})
+			if got := time.Duration(c.uplink().link.silentAt); got != want {
 				t.Errorf("keepalive %d is waited for %v, want %v", number, got, want)
 			}
 		}
-		c.link = nil
+		c.uplink().link = nil
 	})
 }
 
@@ -159,7 +161,7 @@ func TestANodeThatIsSilentIsKeptUntilThereIsAnother(t *testing.T) {
 		r := newRegistry(t, "a")
 		nodes := []*node{r.serve(), r.serve()}
 		c := newClient(t, "alice", nodes, longLease)
-		c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
+		c.caller.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
 		begun := next(t, "a call", stand(t, c, "a").begun)
 		nodes[1].change(func() { nodes[1].mute = true })
 		nodes[0].change(func() { nodes[0].lonely = true })
@@ -182,8 +184,8 @@ func TestANodeThatCannotServeReplacesNone(t *testing.T) {
 			freshLeft := false
 			silent := &link{silent: true, out: make(chan *controlpb.AttachRequest), leave: func(error) {}}
 			fresh := &link{leave: func(error) { freshLeft = true }}
-			c.link, c.former = fresh, []*link{silent}
-			c.receive(fresh, core.ReplicaMessage{Reply: &core.Reply{RequestID: "r", Result: &core.Result{Code: string(code)}}})
+			c.uplink().link, c.uplink().former = fresh, []*link{silent}
+			c.uplink().receive(fresh, core.ReplicaMessage{Reply: &core.Reply{RequestID: "r", Result: &core.Result{Code: string(code)}}})
 			silentLeft := false
 			select {
 			case <-silent.out: // closed
@@ -242,7 +244,7 @@ func TestANodeThatCannotServeIsLeft(t *testing.T) {
 		r := newRegistry(t, "a")
 		nodes := []*node{r.serve(), r.serve()}
 		c := newClient(t, "alice", nodes)
-		c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
+		c.caller.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
 		nodes[0].change(func() { nodes[0].code = core.CodeUnavailable })
 		next(t, "a call", stand(t, c, "a").begun)
 		if attachedTo(c, nodes...) != nodes[1] {
@@ -262,7 +264,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 			stranger, friend := r.serve(), r.serve()
 			stranger.change(func() { stranger.welcome.ClusterId = "another" })
 			c := newClient(t, "alice", []*node{friend, stranger}, func(o *Options) { change(o, nil) })
-			c.nodes.known.Store(&[]string{friend.address, stranger.address})
+			c.caller.nodes.known.Store(&[]string{friend.address, stranger.address})
 			lead := stand(t, c, "a")
 			begun := next(t, "a call", lead.begun)
 			before := stranger.calls()
@@ -296,7 +298,7 @@ func TestTheLargerDriftCounts(t *testing.T) {
 			c := newClient(t, "alice", []*node{n}, func(o *Options) { o.ClockDrift = test.own })
 			next(t, "a call", stand(t, c, "a").begun)
 			c.mu.Lock()
-			got := c.member.Drift()
+			got := c.session.own.member.Drift()
 			c.mu.Unlock()
 			if got != test.want {
 				t.Errorf("own %d, node's %d: it reckons with %d, want %d", test.own, test.node, got, test.want)
@@ -317,7 +319,7 @@ func TestANodeWithSenselessDriftIsRefused(t *testing.T) {
 		c := newClient(t, "alice", []*node{n})
 		stand(t, c, "a")
 		poll.Within(t, within, "two tries", func() bool { return n.calls() > 1 })
-		if c.session() != 0 {
+		if c.sessionID() != 0 {
 			t.Error("it opened a session there")
 		}
 	})
@@ -382,7 +384,7 @@ func TestCloseEndsTheSession(t *testing.T) {
 		c := newClient(t, "alice", []*node{n})
 		lead := stand(t, c, "a")
 		next(t, "a call", lead.begun)
-		session := c.session()
+		session := c.sessionID()
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
@@ -460,7 +462,7 @@ func TestANodeThatDoesNotWelcomeIsLeft(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "alice", nowhere(t))
-		if err := c.welcomed(&link{}, (*controlpb.Welcome)(nil)); err == nil {
+		if err := c.uplink().welcomed(&link{}, (*controlpb.Welcome)(nil)); err == nil {
 			t.Error("no welcome is taken for one")
 		}
 	})
@@ -482,7 +484,7 @@ func TestCloseWaitsForManyRuns(t *testing.T) {
 			poll.Within(t, within, "all running", func() bool {
 				c.mu.Lock()
 				defer c.mu.Unlock()
-				runs = slices.Clone(c.runs)
+				runs = slices.Clone(c.runner.runs)
 				return len(runs) == many
 			})
 			_ = c.Close() // no node answers

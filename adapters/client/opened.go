@@ -15,10 +15,10 @@ func Opened(ctx context.Context) error {
 		return err
 	}
 	l := ctx.Value(leaseKey{}).(*leaseContext)
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
 	if stopTimer(l.opening); l.Context.Err() == nil {
-		l.holder.member.Opened(l.client.clock.Now(), l.token.Scope, l.token.Fence)
+		l.holder.member.Opened(l.runner.clock.Now(), l.token.Scope, l.token.Fence)
 		l.holder.poke()
 	}
 	return nil
@@ -27,17 +27,17 @@ func Opened(ctx context.Context) error {
 // stand campaigns with the selector of s. mu is held.
 func (r *run) stand(sel *logpb.Selector, s Scope) error {
 	if s.AsLock {
-		return r.client.member.StandAsLock(sel, s.Priority)
+		return r.runner.own.member.StandAsLock(sel, s.Priority)
 	}
 	if !s.ReportsOpen {
-		return r.client.member.Stand(sel, s.Priority)
+		return r.runner.own.member.Stand(sel, s.Priority)
 	}
-	return r.client.member.StandAndReport(sel, s.Priority)
+	return r.runner.own.member.StandAndReport(sel, s.Priority)
 }
 
 // awaitOpening starts the time limit for opening a shard. mu is held.
 func (r *run) awaitOpening(l *leaseContext, now core.Time) {
-	switch limit := r.client.o.OpenTimeout; {
+	switch limit := r.runner.o.OpenTimeout; {
 	case l.token.ScopeKind != core.KindShard:
 	case r.wishFor(l.token, func(w *wish) bool { return w.ReportsOpen && !w.AsLock && !r.taken }) == nil:
 		r.member.Opened(now, l.token.Scope, l.token.Fence) // another run may have promised the report

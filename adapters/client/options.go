@@ -222,7 +222,7 @@ func checkEndpoint(address string) error {
 }
 
 func (o *Options) memberConfig() lease.MemberConfig {
-	id := cmp.Or(o.MemberID, "nobody") // never sent; see Client.nameMember
+	id := cmp.Or(o.MemberID, "nobody") // never sent; see session.send
 	return lease.MemberConfig{
 		MemberID: id, Process: o.Process, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
 		Instance: rand.Text(), Seed: mathrand.Uint64(), Manual: true, Prepares: o.Prepare != nil,

@@ -22,33 +22,33 @@ func (o *Options) labelPrepareTimeout() {
 // prepare calls Options.Prepare for the scope of the leadership t, and reports the result however
 // that call ends. A failure does not make the member rest: Prepare often fails because the leader
 // has died, and this process may be the only one left to take over.
-func (c *Client) prepare(t Token) {
-	timeout := core.PrepareTimeoutOf(c.o.Labels)
-	ctx, cancel := context.WithTimeout(c.ctx, timeout)
+func (rn *runner) prepare(t Token) {
+	timeout := core.PrepareTimeoutOf(rn.o.Labels)
+	ctx, cancel := context.WithTimeout(rn.ctx, timeout)
 	defer cancel()
-	err, ended := errAborted, c.onPrepare(t)(t)
+	err, ended := errAborted, rn.onPrepare(t)(t)
 	defer func() {
 		switch {
-		case c.ctx.Err() != nil:
+		case rn.ctx.Err() != nil:
 		case ctx.Err() != nil:
-			c.logger.Warn("Prepare took too long for the handover; raise Options.PrepareTimeout if it needs more time", "scope", t.Scope, "timeout", timeout, "error", err)
+			rn.logger.Warn("Prepare took too long for the handover; raise Options.PrepareTimeout if it needs more time", "scope", t.Scope, "timeout", timeout, "error", err)
 		case err != nil:
-			c.logger.Warn("Prepare failed; declining the handover", "scope", t.Scope, "error", err)
+			rn.logger.Warn("Prepare failed; declining the handover", "scope", t.Scope, "error", err)
 		}
-		ended(c.blame(cmp.Or(err, ctx.Err())))
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.member.Prepared(t.Scope, t.Fence, err == nil)
-		c.poke()
+		ended(rn.blame(cmp.Or(err, ctx.Err())))
+		rn.mu.Lock()
+		defer rn.mu.Unlock()
+		rn.own.member.Prepared(t.Scope, t.Fence, err == nil)
+		rn.own.poke()
 	}()
-	err = c.o.Prepare(ctx, t)
+	err = rn.o.Prepare(ctx, t)
 }
 
 // onPrepare returns the [Scope.OnPrepare] of the run that campaigns for a scope, or one that does nothing.
-func (c *Client) onPrepare(t Token) func(Token) func(error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r := c.runOf(t); r != nil {
+func (rn *runner) onPrepare(t Token) func(Token) func(error) {
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	if r := rn.runOf(t); r != nil {
 		if w := r.wishFor(t, func(w *wish) bool { return w.OnPrepare != nil }); w != nil {
 			return w.OnPrepare
 		}
@@ -58,14 +58,14 @@ func (c *Client) onPrepare(t Token) func(Token) func(error) {
 
 // blame returns the result of Prepare for [Scope.OnPrepare]. Its context does not end with the lease, so a failure without a lease is
 // blamed on that: the registry may be down, and the leader that Prepare reads from may have stopped for that reason.
-func (c *Client) blame(err error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch now := c.clock.Now(); {
+func (rn *runner) blame(err error) error {
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	switch now := rn.clock.Now(); {
 	case err == nil:
-	case c.ctx.Err() != nil:
+	case rn.ctx.Err() != nil:
 		return ErrClosed
-	case c.member.Until(now).Sub(now) <= c.o.Margin:
+	case rn.own.member.Until(now).Sub(now) <= rn.o.Margin:
 		return ErrLeaseLapsed
 	}
 	return err

@@ -31,7 +31,7 @@ func TestALatePrepareNamesTheOption(t *testing.T) {
 			}
 		})
 		began := time.Now()
-		c.prepare(Token{Scope: "a"})
+		c.runner.prepare(Token{Scope: "a"})
 		took := time.Since(began)
 		c.Close()
 		if took != 40*time.Second || !strings.Contains(log.String(), "Options.PrepareTimeout") {

@@ -18,61 +18,63 @@ const jumpedSessions = 1 << 18
 
 // NextSession returns a channel that is closed when this client next opens a session. A program can then repeat the
 // setup that the registry may have lost, as a store that came back empty has.
-func (c *Client) NextSession() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.nextSession == nil {
-		c.nextSession = make(chan struct{})
+func (c *Client) NextSession() <-chan struct{} { return c.declarer.awaitSession() }
+
+func (dc *declarer) awaitSession() <-chan struct{} {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	if dc.nextSession == nil {
+		dc.nextSession = make(chan struct{})
 	}
-	return c.nextSession
+	return dc.nextSession
 }
 
 // sessionOpened needs mu.
-func (c *Client) sessionOpened(id core.SessionID) {
-	if c.nextSession != nil {
-		close(c.nextSession)
-		c.nextSession = nil
+func (dc *declarer) sessionOpened(id core.SessionID) {
+	if dc.nextSession != nil {
+		close(dc.nextSession)
+		dc.nextSession = nil
 	}
-	if c.lastSession != 0 && id > c.lastSession+jumpedSessions && len(c.declared) > 0 && !c.closing {
-		c.tasks.Go(c.redeclare)
+	if dc.lastSession != 0 && id > dc.lastSession+jumpedSessions && len(dc.declared) > 0 && !dc.closing {
+		dc.tasks.Go(dc.redeclare)
 	}
-	c.lastSession = id
+	dc.lastSession = id
 }
 
 // remember keeps accepted declarations, up to the default quota of a member.
-func (c *Client) remember(specs []*controlpb.ScopeSpec) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.declared == nil {
-		c.declared = map[string]*controlpb.ScopeSpec{}
+func (dc *declarer) remember(specs []*controlpb.ScopeSpec) {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	if dc.declared == nil {
+		dc.declared = map[string]*controlpb.ScopeSpec{}
 	}
 	for _, spec := range specs {
-		if len(c.declared) < core.DefaultScopesPerMember {
-			c.declared[spec.GetId()] = spec
+		if len(dc.declared) < core.DefaultScopesPerMember {
+			dc.declared[spec.GetId()] = spec
 		}
 	}
 }
 
 // redeclare declares the remembered scopes that a Run campaigns for.
-func (c *Client) redeclare() {
-	for _, d := range split(c.stillWanted()) {
-		err := c.awaitDeclaration(c.ctx, d)
-		for unanswered(err) && backoff.Sleep(c.ctx, maxCallPause) {
-			err = c.awaitDeclaration(c.ctx, d)
+func (dc *declarer) redeclare() {
+	for _, d := range split(dc.stillWanted()) {
+		err := dc.awaitDeclaration(dc.ctx, d)
+		for unanswered(err) && backoff.Sleep(dc.ctx, maxCallPause) {
+			err = dc.awaitDeclaration(dc.ctx, d)
 		}
-		if err != nil && c.ctx.Err() == nil {
-			c.logger.Warn("cannot declare scopes again after the registry lost writes; declare them, or restart this process", "error", err)
+		if err != nil && dc.ctx.Err() == nil {
+			dc.logger.Warn("cannot declare scopes again after the registry lost writes; declare them, or restart this process", "error", err)
 		}
 	}
 }
 
-func (c *Client) stillWanted() (specs []*controlpb.ScopeSpec) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, id := range core.SortedKeys(c.declared) {
-		spec := c.declared[id]
+func (dc *declarer) stillWanted() (specs []*controlpb.ScopeSpec) {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	for _, id := range core.SortedKeys(dc.declared) {
+		spec := dc.declared[id]
 		full := &logpb.ScopeSpec{Id: id, Kind: spec.GetKind(), Labels: maps.Clone(spec.GetLabels())}
-		if core.CompleteSpec(full) == nil && c.runOf(Token{Scope: id, ScopeKind: full.Kind, Labels: full.Labels}) != nil {
+		if core.CompleteSpec(full) == nil && dc.wanted(Token{Scope: id, ScopeKind: full.Kind, Labels: full.Labels}) {
 			specs = append(specs, spec)
 		}
 	}

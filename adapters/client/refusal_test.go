@@ -53,12 +53,12 @@ func TestARefusedOpeningEndsOnlyTheRunThatCausedIt(t *testing.T) {
 			n := r.serve()
 			n.refuseScope("b", refusal)
 			c := newClient(t, "alice", []*node{n}, longLease)
-			c.started = true // so that the first opening has the stands of both runs
+			c.session.started = true // so that the first opening has the stands of both runs
 			allowed, refused := stand(t, c, "a"), stand(t, c, "b")
-			poll.Within(t, within, "both runs", func() bool { return len(c.unled()) == 2 })
+			poll.Within(t, within, "both runs", func() bool { return len(c.waits.unled()) == 2 })
 			c.mu.Lock()
-			c.started = false
-			c.start()
+			c.session.started = false
+			c.session.start()
 			c.mu.Unlock()
 			wantRefusal(t, refused, refusal.Code)
 			unbroken(t, r, next(t, "a call of the other run", allowed.begun))

@@ -184,8 +184,8 @@ func TestANodeThatIsDownHidesNoRefusedCertificate(t *testing.T) {
 		const expired, down = "remote error: tls: expired certificate", "connection refused"
 		c := newClient(t, "alice", []*node{newRegistry(t, "a").serve()})
 		for _, step := range []struct{ address, err, want string }{{"a:1", down, down}, {"b:1", expired, expired}, {"a:1", down, expired}, {"b:1", down, down}} {
-			c.noteTrouble(step.address, false, status.Error(codes.Unavailable, step.err))
-			if w, _ := c.obstacleHere(nil); w.Detail != "no node serves this process: "+step.want {
+			c.uplink().noteTrouble(step.address, false, status.Error(codes.Unavailable, step.err))
+			if w, _ := c.waits.obstacleHere(nil); w.Detail != "no node serves this process: "+step.want {
 				t.Errorf("after %+v, the reason is %q", step, w.Detail)
 			}
 		}

@@ -199,15 +199,15 @@ func TestErrReadsTheClock(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "alice", nowhere(t))
-		c.until.Store(int64(c.clock.Now().Add(50 * time.Millisecond)))
-		ctx := newLeaseContext(t.Context(), c, Token{Scope: "a", Fence: 7})
+		c.session.own.until.Store(int64(c.clock.Now().Add(50 * time.Millisecond)))
+		ctx := newLeaseContext(t.Context(), c.runner, Token{Scope: "a", Fence: 7})
 		if err := ctx.Err(); err != nil {
 			t.Fatalf("before the end: %v", err)
 		}
 		child, cancel := context.WithTimeout(ctx, time.Hour)
 		defer cancel()
 		poll.Within(t, within, "the end", func() bool { return ctx.Err() != nil })
-		if c.clock.Now() < core.Time(c.until.Load()) {
+		if c.clock.Now() < core.Time(c.session.own.until.Load()) {
 			t.Error("it ended too early")
 		}
 		if err := ctx.Err(); !errors.Is(err, context.Canceled) {
@@ -217,7 +217,7 @@ func TestErrReadsTheClock(t *testing.T) {
 		if cause := context.Cause(child); !errors.Is(cause, ErrLeaseLapsed) {
 			t.Errorf("the child ended since %v", cause)
 		}
-		c.until.Store(int64(core.Never))
+		c.session.own.until.Store(int64(core.Never))
 		if ctx.Err() == nil {
 			t.Error("it came back to life")
 		}
@@ -248,7 +248,7 @@ func TestTheContextHasNoDeadlineOfTheLease(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "alice", nowhere(t))
-		if at, ok := newLeaseContext(t.Context(), c, Token{}).Deadline(); ok {
+		if at, ok := newLeaseContext(t.Context(), c.runner, Token{}).Deadline(); ok {
 			want, has := t.Context().Deadline()
 			if !has || !at.Equal(want) {
 				t.Errorf("its deadline is %v, the parent's %v, %t", at, want, has)
@@ -275,7 +275,7 @@ func TestAHandOverWaitsForTheFunction(t *testing.T) {
 		}()
 		next(t, "alice's call", begun)
 		second := stand(t, bob, "a")
-		poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
+		poll.Within(t, within, "bob standing", func() bool { return bob.sessionID() != 0 })
 		r.transfer("a", "bob")
 		got := next(t, "the request", asked)
 		var why *HandOver
@@ -295,10 +295,10 @@ func TestAHandOverWaitsForTheFunction(t *testing.T) {
 	})
 }
 
-func (c *Client) session() core.SessionID {
+func (c *Client) sessionID() core.SessionID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.member.Session()
+	return c.session.own.member.Session()
 }
 
 // A function that returns is called again, when nobody else stands, under a higher
@@ -351,7 +351,7 @@ func TestAFunctionThatFailsGivesWayToAnotherMember(t *testing.T) {
 		}()
 		poll.Within(t, within, "alice leading", func() bool { _, ok := alice.Holds("a"); return ok })
 		second := stand(t, bob, "a")
-		poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
+		poll.Within(t, within, "bob standing", func() bool { return bob.sessionID() != 0 })
 		close(fail)
 		next(t, "bob's call", second.begun)
 	})
@@ -400,7 +400,7 @@ func TestAFunctionIsNeverCalledTwiceAtOnceForAScope(t *testing.T) {
 		}()
 		first := next(t, "a call", calls)
 		r.expire(first.token.Session)
-		poll.Within(t, within, "another session", func() bool { return c.session() > first.token.Session })
+		poll.Within(t, within, "another session", func() bool { return c.sessionID() > first.token.Session })
 		if led, ok := r.leader("a"); ok {
 			t.Errorf("elected under fence %d while the function runs", led.Fence)
 		}
@@ -473,7 +473,7 @@ func TestRunRefusesWhatItCannotStandFor(t *testing.T) {
 		c := newClient(t, "alice", nowhere(t))
 		lead := func(context.Context, Token) error { return nil }
 		stand(t, c, "taken")
-		poll.Within(t, within, "standing", func() bool { return len(c.unled()) == 1 })
+		poll.Within(t, within, "standing", func() bool { return len(c.waits.unled()) == 1 })
 		for name, scopes := range map[string][]Scope{
 			"none": nil, "everything": {{}}, "a malformed id": {{ID: "a b"}}, "one twice": {{ID: "a"}, {ID: "a"}},
 			"one stood for": {{ID: "taken"}}, "a priority beyond the limit": {{ID: "a", Priority: core.MaxPriority + 1}},
@@ -549,10 +549,10 @@ func TestRunsShareAScopeNever(t *testing.T) {
 		}()
 		next(t, "a call", begun)
 		stop()
-		poll.Within(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runs[0].selectors == nil })
+		poll.Within(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runner.runs[0].selectors == nil })
 		second := stand(t, c, "a")
-		poll.Within(t, within, "standing", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.runs) == 2 })
-		r.expire(c.session())
+		poll.Within(t, within, "standing", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.runner.runs) == 2 })
+		r.expire(c.sessionID())
 		select {
 		case got := <-second.begun:
 			t.Errorf("called under %d while the function of before has not returned", got.token.Fence)
@@ -582,11 +582,11 @@ func TestARefusalThatComesTwiceEndsNoOtherRun(t *testing.T) {
 		poll.Within(t, within, "the other stood for", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			asked, l = core.SortedKeys(c.asked), c.link
+			asked, l = core.SortedKeys(c.runner.asked), c.uplink().link
 			return len(asked) == 1
 		})
 		for _, code := range []core.Code{core.CodeTooOld, "denied", "denied"} { // the first is from a node that lags
-			c.receive(l, core.ReplicaMessage{Reply: &core.Reply{RequestID: asked[0], Result: &core.Result{Code: string(code)}}})
+			c.uplink().receive(l, core.ReplicaMessage{Reply: &core.Reply{RequestID: asked[0], Result: &core.Result{Code: string(code)}}})
 		}
 		if err := next(t, "the refusal", other.result); err == nil {
 			t.Error("the Run that was refused returns no error")

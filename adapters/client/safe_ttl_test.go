@@ -12,7 +12,7 @@ import (
 func TestAnUnsafeTTLIsLoggedOnce(t *testing.T) {
 	for safeMs, want := range map[uint32]int{0: 0, 200: 0, 250: 1} {
 		var logged strings.Builder
-		c := &Client{o: Options{TTL: 200 * time.Millisecond}, logger: slog.New(slog.NewTextHandler(&logged, nil))}
+		c := &session{common: &common{o: Options{TTL: 200 * time.Millisecond}, logger: slog.New(slog.NewTextHandler(&logged, nil))}}
 		for range 2 {
 			c.warnOfShortTTL(&controlpb.Welcome{SafeTtlMs: safeMs})
 		}

@@ -11,7 +11,7 @@ import (
 
 // attempt is one try to attach to a node.
 type attempt struct {
-	client  *Client
+	pool    connector
 	conn    *connection
 	link    *link // set when the node has welcomed the member; only the attempt's goroutine uses it
 	leave   context.CancelCauseFunc
@@ -22,7 +22,7 @@ type attempt struct {
 // abandon ends the attempt, unless the node has already welcomed the member.
 func (a *attempt) abandon(cause error) {
 	if a.late.Stop() {
-		a.client.timedOut(a.conn)
+		a.pool.timedOut(a.conn)
 		a.leave(cause)
 	}
 }
@@ -38,58 +38,58 @@ func (a *attempt) isDecided() bool {
 
 // attach keeps the member attached to a node until the client stops. It leaves a silent node only when another has
 // answered, because the silent one may only lack a registrar, and the next may be dead or partitioned.
-func (c *Client) attach() {
-	c.keepUp()
-	for c.ctx.Err() == nil {
-		c.search()
+func (u *uplink) attach() {
+	u.pool.keepUp()
+	for u.ctx.Err() == nil {
+		u.search()
 		select {
-		case <-c.ctx.Done():
-		case <-c.doubted:
+		case <-u.ctx.Done():
+		case <-u.doubted:
 		}
 	}
 }
 
 // search calls nodes until one serves. A member with a lease to lose calls the next node while the previous one may
 // still answer. Any other member has one attempt at a time, so that a slow cluster does not get more connections.
-func (c *Client) search() {
+func (u *uplink) search() {
 	var pending []*attempt
 	for slow := 0; ; {
-		silent, served := c.attachment()
+		silent, served := u.attachment()
 		if served {
 			break
 		}
-		c.endpoints.hurry.Store(c.inHurry())
-		address, ok := c.endpoints.next(c.ctx, silent)
-		endTurn := c.awaitDialTurn()
-		if _, served := c.attachment(); served || !ok || c.ctx.Err() != nil {
+		u.endpoints.hurry.Store(u.inHurry())
+		address, ok := u.endpoints.next(u.ctx, silent)
+		endTurn := u.awaitDialTurn()
+		if _, served := u.attachment(); served || !ok || u.ctx.Err() != nil {
 			endTurn()
 			break
 		}
-		hurry := c.inHurry()
-		headStart := c.headStart(hurry, c.nodes.mayBeFirewalled(address), slow)
+		hurry := u.inHurry()
+		headStart := u.headStart(hurry, u.nodes.mayBeFirewalled(address), slow)
 		pending = makeRoom(pending, address, hurry)
-		ctx := c.ctx
+		ctx := u.ctx
 		if silent != "" || hurry && slow > 0 { // UDP may be cut, or the nodes too busy for two handshakes
 			ctx = downgrade.Ask(ctx)
 		}
-		a, err := c.try(ctx, address, max(c.o.attachWithin(), headStart+callWithin))
+		a, err := u.try(ctx, address, max(u.o.attachWithin(), headStart+callWithin))
 		if err != nil {
 			endTurn()
-			c.noteTrouble(address, false, err)
+			u.noteTrouble(address, false, err)
 			continue
 		}
 		pending = append(pending, a)
-		changed := c.awaitAttempt(a, headStart, hurry)
+		changed := u.awaitAttempt(a, headStart, hurry)
 		if endTurn(); changed {
 			continue
 		}
-		c.endpoints.passOver(address)
-		if !c.nodes.mayBeFirewalled(address) {
+		u.endpoints.passOver(address)
+		if !u.nodes.mayBeFirewalled(address) {
 			slow++
 		}
 		if !hurry {
 			a.abandon(errLate)
-		} else if c.nodes.mayBalance(address) {
+		} else if u.nodes.mayBalance(address) {
 			a.conn.retire()
 		}
 	}
@@ -105,14 +105,14 @@ func (c *Client) search() {
 var dialTurns = make(chan struct{}, 256)
 
 // awaitDialTurn waits until this client may make an attempt. A member with a lease to lose does not wait.
-func (c *Client) awaitDialTurn() (end func()) {
-	if c.inHurry() {
+func (u *uplink) awaitDialTurn() (end func()) {
+	if u.inHurry() {
 		return func() {}
 	}
 	select {
 	case dialTurns <- struct{}{}:
 		return func() { <-dialTurns }
-	case <-c.ctx.Done():
+	case <-u.ctx.Done():
 		return func() {}
 	}
 }
@@ -137,33 +137,33 @@ func makeRoom(pending []*attempt, address string, hurry bool) []*attempt {
 }
 
 // try starts an attempt, which fails unless the node welcomes the member in time.
-func (c *Client) try(ctx context.Context, address string, within time.Duration) (*attempt, error) {
-	conn, err := c.conns.use(address)
+func (u *uplink) try(ctx context.Context, address string, within time.Duration) (*attempt, error) {
+	conn, err := u.pool.use(address)
 	if err != nil {
 		return nil, err
 	}
 	ctx, leave := context.WithCancelCause(ctx)
-	a := &attempt{client: c, conn: conn, leave: leave, late: time.AfterFunc(within, func() { leave(errLate) }), decided: make(chan struct{})}
+	a := &attempt{pool: u.pool, conn: conn, leave: leave, late: time.AfterFunc(within, func() { leave(errLate) }), decided: make(chan struct{})}
 	decide := sync.OnceFunc(func() { close(a.decided) })
-	c.tasks.Go(func() {
-		defer signal(c.doubted)
+	u.tasks.Go(func() {
+		defer signal(u.doubted)
 		defer decide()
 		defer conn.release()
 		defer leave(nil)
 		defer a.late.Stop()
-		served, err := c.attachTo(ctx, a, func() { decide(); signal(c.doubted) })
-		if c.ctx.Err() == nil {
-			c.left(conn, served, err)
+		served, err := u.attachTo(ctx, a, func() { decide(); signal(u.doubted) })
+		if u.ctx.Err() == nil {
+			u.left(conn, served, err)
 		}
 		if a.link != nil {
-			c.detached(a.link) // only now, so that the search that follows knows what has failed
+			u.detached(a.link) // only now, so that the search that follows knows what has failed
 		}
 	})
 	return a, nil
 }
 
 // awaitAttempt returns false if the head start passes and nothing has changed.
-func (c *Client) awaitAttempt(a *attempt, headStart time.Duration, hurry bool) bool {
+func (u *uplink) awaitAttempt(a *attempt, headStart time.Duration, hurry bool) bool {
 	timer := time.NewTimer(headStart)
 	defer timer.Stop()
 	for {
@@ -172,21 +172,17 @@ func (c *Client) awaitAttempt(a *attempt, headStart time.Duration, hurry bool) b
 			return true
 		case <-timer.C:
 			return false
-		case <-c.doubted:
-			if _, served := c.attachment(); served || !hurry && c.inHurry() {
+		case <-u.doubted:
+			if _, served := u.attachment(); served || !hurry && u.inHurry() {
 				return true
 			}
 		}
 	}
 }
 
-// holdsLease reports whether the session's lease is valid, whether or not the member leads anything.
-func (c *Client) holdsLease() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := c.clock.Now()
-	return c.member.Until(now) > now
-}
-
 // inHurry reports whether the member must reach a node soon, to renew its lease or to release its scopes.
-func (c *Client) inHurry() bool { return !c.lapsed() || c.holdsLease() }
+func (u *uplink) inHurry() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.member.hasLeaseToLose(u.clock.Now())
+}

@@ -22,10 +22,10 @@ func (o *Options) labelCapacity() {
 // callWithinCapacity calls f unless that would exceed the capacity. The registry does not count functions that still run
 // after their leaderships.
 func (r *run) callWithinCapacity(l *leaseContext) error {
-	if c := r.client; c.o.Capacity > 0 && r.job == nil && l.token.ScopeKind == core.KindShard {
-		defer c.shards.Add(-1)
-		if c.shards.Add(1) > int64(c.o.Capacity) {
-			return fmt.Errorf("the process is at its capacity of %d shards; check that its functions return in time", c.o.Capacity)
+	if rn := r.runner; rn.o.Capacity > 0 && r.job == nil && l.token.ScopeKind == core.KindShard {
+		defer rn.shards.Add(-1)
+		if rn.shards.Add(1) > int64(rn.o.Capacity) {
+			return fmt.Errorf("the process is at its capacity of %d shards; check that its functions return in time", rn.o.Capacity)
 		}
 	}
 	return r.f(l, l.token)

@@ -16,6 +16,13 @@ import (
 // maxSigning bounds the requests of one client under way at the same time.
 const maxSigning = 4
 
+// signer fetches signed tokens from the member's node.
+type signer struct {
+	*common
+	link    func() linkStatus
+	signing chan struct{} // one for each request
+}
+
 // signature is the signed token of one leadership. It is fetched when it is first needed: a scope under
 // which no call is stamped costs nothing.
 type signature struct {
@@ -28,19 +35,19 @@ type signature struct {
 // signed returns the latest signed token; empty: there is none. The first callers wait for one, for TTL/4 at
 // most. From then on there is a fresh one at half the life of the last.
 func (l *leaseContext) signed() string {
-	c, s := l.client, &l.signature
-	if c.o.UnsignedTokens {
+	sg, s := &l.runner.signer, &l.signature
+	if sg.o.UnsignedTokens {
 		return ""
 	}
 	s.begun.Do(func() {
-		ctx, cancel := context.WithCancel(c.ctx) // not l: who was asked to hand over still makes calls
-		waiting, over := context.WithTimeout(ctx, c.ttl()/4)
+		ctx, cancel := context.WithCancel(sg.ctx) // not l: who was asked to hand over still makes calls
+		waiting, over := context.WithTimeout(ctx, sg.ttl()/4)
 		done := make(chan struct{})
 		s.awaited, s.stop = waiting.Done(), func() { cancel(); <-done }
 		go func() {
 			defer close(done)
 			defer over()
-			c.keepSigned(ctx, l, over)
+			sg.keepSigned(ctx, l, over)
 		}()
 	})
 	if s.awaited != nil {
@@ -59,44 +66,44 @@ func (s *signature) end() {
 	}
 }
 
-func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()) {
+func (sg *signer) keepSigned(ctx context.Context, l *leaseContext, fetched func()) {
 	failed := 0
 	for ctx.Err() == nil && Leading(l) == nil {
-		pause, err := c.signOnce(ctx, l)
+		pause, err := sg.signOnce(ctx, l)
 		switch {
 		case err == nil:
 			fetched()
 			failed = 0
 		case status.Code(err) == codes.Unimplemented:
-			c.logger.Debug("the cluster signs no tokens", "error", err)
+			sg.logger.Debug("the cluster signs no tokens", "error", err)
 			return
 		case ctx.Err() == nil:
 			failed++
 			after, _ := advice(err)
 			pause = max(retryPause(minSignPause, maxSignPause, failed), min(after, maxSignPause))
-			c.logger.Warn("could not fetch a signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
+			sg.logger.Warn("could not fetch a signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
 		}
 		backoff.Sleep(ctx, pause)
 	}
 }
 
 // signOnce fetches a token and returns when the next is due.
-func (c *Client) signOnce(ctx context.Context, l *leaseContext) (time.Duration, error) {
+func (sg *signer) signOnce(ctx context.Context, l *leaseContext) (time.Duration, error) {
 	select {
-	case c.signing <- struct{}{}:
-		defer func() { <-c.signing }()
+	case sg.signing <- struct{}{}:
+		defer func() { <-sg.signing }()
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	c.mu.Lock()
-	attached := c.link
-	c.mu.Unlock()
-	if attached == nil {
+	sg.mu.Lock()
+	link := sg.link()
+	sg.mu.Unlock()
+	if !link.attached {
 		return 0, status.Error(codes.Unavailable, "not attached to a node")
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(signWithin, c.ttl()))
+	ctx, cancel := context.WithTimeout(ctx, min(signWithin, sg.ttl()))
 	defer cancel()
-	reply, err := controlpb.NewLeadershipMemberServiceClient(attached.conn).SignToken(ctx, &controlpb.SignTokenRequest{
+	reply, err := controlpb.NewLeadershipMemberServiceClient(link.conn).SignToken(ctx, &controlpb.SignTokenRequest{
 		Session: uint64(l.token.Session), Scope: l.token.Scope, FenceToken: l.token.Fence,
 	})
 	if err != nil {

@@ -17,10 +17,10 @@ func TestAnEarlierAcknowledgementLeavesTheLatestKeepaliveAwaited(t *testing.T) {
 		n.change(func() { n.mute = true })
 
 		c.mu.Lock()
-		l, session := c.link, c.member.Session()
-		c.send(c.clock.Now(), core.MemberMessage{Keepalive: &core.Keepalive{Session: session, Number: 1000}})
+		l, session := c.uplink().link, c.session.own.member.Session()
+		c.session.send(c.clock.Now(), core.MemberMessage{Keepalive: &core.Keepalive{Session: session, Number: 1000}})
 		c.mu.Unlock()
-		c.receive(l, core.ReplicaMessage{Ack: &core.Ack{Session: session, Number: 1}})
+		c.uplink().receive(l, core.ReplicaMessage{Ack: &core.Ack{Session: session, Number: 1}})
 
 		c.mu.Lock()
 		defer c.mu.Unlock()

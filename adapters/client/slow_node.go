@@ -10,14 +10,14 @@ import (
 // hundreds of them would keep it slow.
 
 // noteOverload takes a node's notice that the cluster has become overloaded, or no longer is.
-func (c *Client) noteOverload(l *link, overloaded bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if l.overloaded = overloaded; l == c.link && l.silent && c.clock.Now() < l.doubtAt() {
+func (u *uplink) noteOverload(l *link, overloaded bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if l.overloaded = overloaded; l == u.link && l.silent && u.clock.Now() < l.doubtAt() {
 		l.silent = false
-		signal(c.doubted)
+		signal(u.doubted)
 	}
-	c.poke()
+	u.member.poke()
 }
 
 // hasRequest reports whether an overloaded node is still working on a request, so that repeating it would only add to the load.
@@ -50,7 +50,7 @@ func (l *link) doubtAt() core.Time {
 const connectFor = 30 * time.Second
 
 // timedOut records that a user of conn has stopped waiting for an answer.
-func (c *Client) timedOut(conn *connection) {
+func (c *caller) timedOut(conn *connection) {
 	switch balanced := c.nodes.mayBalance(conn.address); {
 	case !balanced && !conn.answered.Load() && !c.nodes.mayBeFirewalled(conn.address):
 		conn.expiry.Do(func() { time.AfterFunc(connectFor, conn.retireIfUnanswered) })
@@ -67,7 +67,7 @@ func (c *connection) retireIfUnanswered() {
 
 // stillDelivers reports whether a timeout is more likely due to a slow node than to the connection. Behind a load balancer a new
 // connection may reach a better node, so less silence is tolerated.
-func (c *Client) stillDelivers(conn *connection, balanced bool) bool {
+func (c *caller) stillDelivers(conn *connection, balanced bool) bool {
 	if heard := conn.heardAt.Load(); heard != nil {
 		conn.pool.mu.Lock()
 		woken := conn.wokenAt
@@ -78,5 +78,6 @@ func (c *Client) stillDelivers(conn *connection, balanced bool) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.link != nil && c.link.conn == conn && c.link.answered && !c.link.silent // renewals of a long lease are rare
+	link := c.link()
+	return link.conn == conn && link.healthy // renewals of a long lease are rare
 }

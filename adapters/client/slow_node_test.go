@@ -28,7 +28,7 @@ func TestAMemberStaysWithAnOverloadedNodeUntilItsSessionEnds(t *testing.T) {
 			c := newClient(t, "alice", nodes, func(o *Options) { o.TTL = 2 * time.Second })
 			next(t, "a call", stand(t, c, "a").begun)
 			first := attachedTo(c, nodes...)
-			c.nodes.noteAnnounced(first.address) // or the member may dial it again, as it would a load balancer
+			c.caller.nodes.noteAnnounced(first.address) // or the member may dial it again, as it would a load balancer
 			first.fallBehind(notices...)
 			if time.Sleep(1500 * time.Millisecond); (attachedTo(c, nodes...) == first) != (name == "overloaded") {
 				t.Errorf("it is attached to the first node: %v", name != "overloaded")
@@ -50,7 +50,7 @@ func TestSlowNodesCostOneConnectionEachUnlessTheyMayBeBalanced(t *testing.T) {
 			next(t, "a call", stand(t, c, "a").begun)
 			for _, n := range nodes {
 				if n.change(func() { n.mute = true }); own {
-					c.nodes.noteAnnounced(n.address)
+					c.caller.nodes.noteAnnounced(n.address)
 				}
 			}
 			time.Sleep(connectFor / 2)

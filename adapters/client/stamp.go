@@ -77,13 +77,13 @@ func noteError(ctx context.Context, err error) error {
 // its own and has passed on.
 func noteRefusal(ctx context.Context, stale *core.StaleError) {
 	if l, ok := ctx.Value(leaseKey{}).(*leaseContext); ok && stale.Scope == l.token.Scope && stale.Fence == l.token.Fence {
-		l.client.mu.Lock()
-		defer l.client.mu.Unlock()
+		l.runner.mu.Lock()
+		defer l.runner.mu.Unlock()
 		l.saw(stale)
 	}
 }
 
-// saw tells the registry which fencing token a resource requires, because it may never have issued it. The client's mu is held.
+// saw tells the registry which fencing token a resource requires, because it may never have issued it. mu is held.
 func (l *leaseContext) saw(stale *core.StaleError) {
 	l.holder.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)})
 }

@@ -20,12 +20,14 @@ type Stats struct {
 }
 
 // Stats returns the current figures. It makes no call.
-func (c *Client) Stats() Stats {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := Stats{Renewals: c.leases.renewals, LeasesLost: c.leases.lost}
+func (c *Client) Stats() Stats { return c.runner.stats() }
+
+func (rn *runner) stats() Stats {
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	s := Stats{Renewals: rn.leases.renewals, LeasesLost: rn.leases.lost}
 	if s.Renewals > 0 {
-		s.SinceRenewal = c.clock.Now().Sub(c.leases.renewedAt)
+		s.SinceRenewal = rn.clock.Now().Sub(rn.leases.renewedAt)
 	}
 	return s
 }
@@ -50,10 +52,10 @@ func (s *seenLease) nextChange() chan struct{} {
 }
 
 // observeLease updates the figures after every step of the member. mu is held.
-func (c *Client) observeLease(h *holder, now core.Time, changes []lease.MemberChange) {
-	s, until := &c.leases, h.member.Until(now)
+func (rn *runner) observeLease(h *holder, now core.Time, changes []lease.MemberChange) {
+	s, until := &rn.leases, h.member.Until(now)
 	ended := slices.ContainsFunc(changes, func(change lease.MemberChange) bool { return change.Kind == lease.ChangeSessionLost })
-	if h.seen.leading && (ended || h.seen.until.Sub(now) <= c.o.Margin) {
+	if h.seen.leading && (ended || h.seen.until.Sub(now) <= rn.o.Margin) {
 		s.lost++
 	}
 	if until > max(h.seen.until, now) {
@@ -63,5 +65,5 @@ func (c *Client) observeLease(h *holder, now core.Time, changes []lease.MemberCh
 		close(h.seen.changed)
 		h.seen.changed = nil
 	}
-	h.seen.until, h.seen.leading = until, h.member.Leads(now) && until.Sub(now) > c.o.Margin
+	h.seen.until, h.seen.leading = until, h.member.Leads(now) && until.Sub(now) > rn.o.Margin
 }

@@ -17,43 +17,43 @@ const (
 	reportStuckEvery = time.Second
 )
 
-// running reports whether the function has yet to return. The client's mu is held.
+// running reports whether the function has yet to return. mu is held.
 func (l *leaseContext) running() bool { return l.run.calls[l.token.Scope] == l }
 
 // watchStop is called when the function's context has ended.
 func (l *leaseContext) watchStop() {
-	c := l.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.o.Grace > 0 || l.run.wishFor(l.token, func(w *wish) bool { return w.LimitStop }) != nil {
+	rn := l.runner
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	if rn.o.Grace > 0 || l.run.wishFor(l.token, func(w *wish) bool { return w.LimitStop }) != nil {
 		l.limitStop()
 	}
-	if l.running() && (l.grace == nil || c.o.Grace > stuckAfter) {
+	if l.running() && (l.grace == nil || rn.o.Grace > stuckAfter) {
 		l.stuck = time.AfterFunc(stuckAfter, l.noteStuck)
 	}
 }
 
 // exceed ends the context at a limit that the user has set. The limit also holds if the context has ended already.
 func (l *leaseContext) exceed(cause error) {
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
 	if !l.withheld { // otherwise the function ends its work by force, in its own time
 		l.limitStop()
 	}
 	l.end(cause)
 }
 
-// limitStop starts the time after which the scope is released, unless that has begun. The client's mu is held.
+// limitStop starts the time after which the scope is released, unless that has begun. mu is held.
 func (l *leaseContext) limitStop() {
 	if l.running() && l.grace == nil {
-		l.grace = time.AfterFunc(cmp.Or(l.client.o.Grace, stuckAfter), l.releaseStuck)
+		l.grace = time.AfterFunc(cmp.Or(l.runner.o.Grace, stuckAfter), l.releaseStuck)
 	}
 }
 
 // releaseStuck ends a leadership whose function has used up its time to stop.
 func (l *leaseContext) releaseStuck() {
-	c, r := l.client, l.run
-	c.mu.Lock()
+	rn, r := l.runner, l.run
+	rn.mu.Lock()
 	stuck := l.running()
 	if stuck {
 		r.noteFailure(l, nil)
@@ -61,48 +61,48 @@ func (l *leaseContext) releaseStuck() {
 			l.markLapsed()
 		}
 		l.lose()
-		c.sendWithheld(l)
+		rn.sendWithheld(l)
 		r.member.Rest(l.token.Scope)
 		r.poke()
 	}
-	c.mu.Unlock()
+	rn.mu.Unlock()
 	if stuck {
-		c.logger.Error("the leader's function did not return within the grace period; released its scope, and will not lead it until the function returns",
-			"scope", l.token.Scope, "fence", l.token.Fence, "grace", cmp.Or(c.o.Grace, stuckAfter), "asked because", context.Cause(l.Context))
+		rn.logger.Error("the leader's function did not return within the grace period; released its scope, and will not lead it until the function returns",
+			"scope", l.token.Scope, "fence", l.token.Fence, "grace", cmp.Or(rn.o.Grace, stuckAfter), "asked because", context.Cause(l.Context))
 		l.callOnStuck()
 	}
 }
 
 // noteStuck tells the registry and the program of a function that does not return.
 func (l *leaseContext) noteStuck() {
-	c := l.client
+	rn := l.runner
 	l.reportStuck()
-	c.mu.Lock()
+	rn.mu.Lock()
 	stuck, held := l.running(), l.held
-	c.mu.Unlock()
-	if !stuck || c.o.Grace > 0 {
+	rn.mu.Unlock()
+	if !stuck || rn.o.Grace > 0 {
 		return
 	}
 	about := []any{"scope", l.token.Scope, "fence", l.token.Fence, "after", stuckAfter, "asked because", context.Cause(l.Context)}
 	if held {
-		c.logger.Error("the leader's function has not stopped, so its successor waits; end this process, or evict it",
+		rn.logger.Error("the leader's function has not stopped, so its successor waits; end this process, or evict it",
 			append(about, "command", "omnirelay mesh leaders evict --scope "+l.token.Scope)...)
 	} else {
-		c.logger.Error("the leader's function has not stopped, although it has lost its scope; end this process", about...)
+		rn.logger.Error("the leader's function has not stopped, although it has lost its scope; end this process", about...)
 	}
 	l.callOnStuck()
 }
 
 func (l *leaseContext) callOnStuck() {
 	if l.toldStuck.CompareAndSwap(false, true) {
-		l.client.o.OnStuck(l.token)
+		l.runner.o.OnStuck(l.token)
 	}
 }
 
 // reportStuck makes the wait for the function a trouble, even if its stop began in this process.
 func (l *leaseContext) reportStuck() {
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
 	w := l.run.wishFor(l.token, func(*wish) bool { return true })
 	if !l.running() || !l.held || w == nil {
 		return

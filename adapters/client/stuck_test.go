@@ -28,7 +28,7 @@ func stuck(t *testing.T, change ...func(*Options)) (r *registry, alice *Client, 
 	first = next(t, "a leader", calls)
 	bob := newClient(t, "bob", []*node{n})
 	begun = stand(t, bob, "a").begun
-	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.sessionID() != 0 })
 	return r, alice, first, release, begun, calls
 }
 
@@ -113,7 +113,7 @@ func TestASuccessorPreparesBeforeTheLeaderIsAsked(t *testing.T) {
 			}
 		})
 		second := stand(t, bob, "a")
-		poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
+		poll.Within(t, within, "bob standing", func() bool { return bob.sessionID() != 0 })
 
 		r.transfer("a", "bob")
 		if of := next(t, "a word to prepare", prepares); of.LeaderID != "alice" {
@@ -153,14 +153,14 @@ func TestAFailedPreparationCostsNoLeadership(t *testing.T) {
 			}
 		})
 		begun := stand(t, bob, "a").begun
-		poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
+		poll.Within(t, within, "bob standing", func() bool { return bob.sessionID() != 0 })
 		r.transfer("a", "bob")
 		next(t, "a word to prepare", prepares)
 		r.expire(leads.token.Session)
 		second := next(t, "the successor", begun)
 		outcome <- errors.New("too late")
 		<-prepared
-		poll.Within(t, within, "the outcome taken", func() bool { bob.mu.Lock(); defer bob.mu.Unlock(); return !bob.member.Prepares("a") })
+		poll.Within(t, within, "the outcome taken", func() bool { bob.mu.Lock(); defer bob.mu.Unlock(); return !bob.session.own.member.Prepares("a") })
 		if led, ok := r.leader("a"); !ok || led.Fence != second.token.Fence || second.ctx.Err() != nil {
 			t.Errorf("it leads no more: %v", context.Cause(second.ctx))
 		}

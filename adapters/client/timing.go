@@ -55,30 +55,30 @@ func (o *Options) deadAfter() time.Duration {
 // patience is how long a node may take to answer before another is called: TTL/5, at most 1 s, and
 // more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
 // do, and one more connection costs them more than many answers.
-func (c *Client) patience() time.Duration {
-	slowest := time.Duration(c.slowest.Load())
-	if c.ttl() < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
-		return min(max(c.ttl()/5, slowest*3/2), c.ttl()*2/5)
+func (u *uplink) patience() time.Duration {
+	slowest := time.Duration(u.slowest.Load())
+	if u.ttl() < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
+		return min(max(u.ttl()/5, slowest*3/2), u.ttl()*2/5)
 	}
-	return min(min(c.ttl()/5, time.Second)+slowest, c.ttl()*2/5)
+	return min(min(u.ttl()/5, time.Second)+slowest, u.ttl()*2/5)
 }
 
 // silentAfter is how long the node that is attached to may take to answer a message. mu is held.
-func (c *Client) silentAfter(now core.Time, m core.MemberMessage) time.Duration {
-	patience := c.patience()
-	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
-		patience = max(patience, core.KeepaliveInterval(c.ttl()))
+func (u *uplink) silentAfter(now core.Time, m core.MemberMessage) time.Duration {
+	patience := u.patience()
+	if m.Keepalive != nil && m.Keepalive.Number > 1 && u.link.answered { // nobody waits for it, and a long lease has time
+		patience = max(patience, core.KeepaliveInterval(u.ttl()))
 	}
-	if c.lapsed() && c.member.Until(now) <= now { // there is no lease to lose
-		return max(patience+c.link.jitter, answerWithin)
+	if !u.member.hasLeaseToLose(now) {
+		return max(patience+u.link.jitter, answerWithin)
 	}
-	return patience + c.link.jitter
+	return patience + u.link.jitter
 }
 
 // headStart is how long a node has to welcome the member before the next is called. It doubles with each of the
 // slow attempts before it. An address that may be firewalled gets the shortest time.
-func (c *Client) headStart(hurry, mayBeFirewalled bool, slow int) time.Duration {
-	first := min(max(c.patience()/2, c.ttl()/10), callWithin)
+func (u *uplink) headStart(hurry, mayBeFirewalled bool, slow int) time.Duration {
+	first := min(max(u.patience()/2, u.ttl()/10), callWithin)
 	switch {
 	case hurry && mayBeFirewalled:
 		return first / 4
@@ -87,7 +87,7 @@ func (c *Client) headStart(hurry, mayBeFirewalled bool, slow int) time.Duration 
 	case mayBeFirewalled:
 		return callWithin
 	}
-	limit := c.o.attachWithin()
+	limit := u.o.attachWithin()
 	least := backoff.Policy{First: max(limit/4, callWithin), Max: max(limit, 2*callWithin)}.Delay(slow + 1)
 	return least + rand.N(least/2) //nolint:gosec // spreads the retries of members that started together
 }

@@ -11,7 +11,7 @@ import (
 func TestACallMayWinBeforeItHasBegunButNotBeforeItsPeriod(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := newClient(t, "early", []*node{newRegistry(t).serve()})
-		if !c.endWait("report") {
+		if !c.waits.endWait("report") {
 			t.Error("a call that has not begun gets no overtime")
 		}
 		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute - 2*time.Second)))
@@ -21,10 +21,10 @@ func TestACallMayWinBeforeItHasBegunButNotBeforeItsPeriod(t *testing.T) {
 			done <- err
 		}()
 		time.Sleep(time.Second)
-		if c.endWait("report") {
+		if c.waits.endWait("report") {
 			t.Error("a call that waits for its period gets overtime")
 		}
-		if err := <-done; err != nil || !c.endWait("report") {
+		if err := <-done; err != nil || !c.waits.endWait("report") {
 			t.Errorf("after a call that returned %v, the next one gets no overtime", err)
 		}
 	})

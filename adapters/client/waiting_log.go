@@ -2,6 +2,7 @@ package client
 
 import (
 	"log/slog"
+	"sync"
 
 	"github.com/omnirelay/leadership/internal/base/copylink"
 )
@@ -11,26 +12,32 @@ import (
 
 func (w Waiting) isOutage() bool { return w.Obstacle == Unreachable || w.Obstacle == NoRegistrar }
 
+// reporter calls [Options.OnWaiting] for runs and jobs.
+type reporter struct {
+	o       *Options
+	telling sync.Mutex // OnWaiting is never called twice at once
+}
+
 // isNews reports whether w adds something to what was told last. A node that names the cause of an outage does so once.
-func (c *Client) isNews(w, told Waiting) bool {
+func (r *reporter) isNews(w, told Waiting) bool {
 	if w.isOutage() && told.isOutage() {
-		return c.o.Copy == nil && told.Obstacle == Unreachable && w.Obstacle == NoRegistrar
+		return r.o.Copy == nil && told.Obstacle == Unreachable && w.Obstacle == NoRegistrar
 	}
 	return !w.same(told)
 }
 
-func (c *Client) tellWaiting(w Waiting) {
-	if c.o.Copy != nil && w.isOutage() {
-		if failure := c.o.Copy.StoreFailure(); failure != "" {
+func (r *reporter) tell(w Waiting) {
+	if r.o.Copy != nil && w.isOutage() {
+		if failure := r.o.Copy.StoreFailure(); failure != "" {
 			w.Detail = copylink.DescribeFailure(failure)
 		}
 	}
-	c.telling.Lock()
-	defer c.telling.Unlock()
-	c.o.OnWaiting(w)
+	r.telling.Lock()
+	defer r.telling.Unlock()
+	r.o.OnWaiting(w)
 }
 
-// searchLog counts the log lines about attachments since a node last answered. The client's mu guards it.
+// searchLog counts the log lines about attachments since a node last answered. mu guards it.
 type searchLog int
 
 // loudLines are those of an ordinary change of nodes: the old one is doubted and left, and a new one attached.

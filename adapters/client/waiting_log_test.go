@@ -61,7 +61,7 @@ func TestAWaiterStopsLoggingWhileNoNodeHasARegistrar(t *testing.T) {
 }
 
 func TestAnOutageOfAClusterIsReportedAgainOnlyWhenANodeNamesItsCause(t *testing.T) {
-	var c Client
+	c := reporter{o: &Options{}}
 	var last Waiting
 	var told []Obstacle
 	for _, o := range []Obstacle{Led, Unreachable, Unreachable, NoRegistrar, Unreachable, NoRegistrar, Led, NoRegistrar, Unreachable} {

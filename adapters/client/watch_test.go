@@ -80,7 +80,7 @@ func TestASnapshotThatBreaksOffBeginsAnew(t *testing.T) {
 		lead := stand(t, c, "a", "b")
 		next(t, "a call", lead.begun)
 		next(t, "a call", lead.begun)
-		f := &follower{client: c, endpoints: &endpoints{}}
+		f := &follower{caller: c.caller, endpoints: &endpoints{}}
 		var told []string
 		f.yield = func(e Event, _ error) bool {
 			told = append(told, e.Kind+" "+e.Reason)

@@ -22,16 +22,16 @@ func Withhold(ctx context.Context) <-chan struct{} {
 		close(lost)
 		return lost
 	}
-	l.client.mu.Lock()
-	defer l.client.mu.Unlock()
+	l.runner.mu.Lock()
+	defer l.runner.mu.Unlock()
 	l.withheld = l.withheld || l.held
 	return l.lost
 }
 
 // withholds reports whether Withhold delays a message, and keeps the message if so. mu is held.
-func (c *Client) withholds(m core.MemberMessage) bool {
+func (rn *runner) withholds(m core.MemberMessage) bool {
 	for _, given := range m.Command.GetResign().GetGivenUp() {
-		for _, r := range c.runs {
+		for _, r := range rn.runs {
 			if l := r.calls[given.GetScope()]; l != nil && l.withheld && l.token.Fence == given.GetFence() {
 				l.unsent = &core.MemberMessage{Command: m.Command}
 				return true
@@ -42,10 +42,10 @@ func (c *Client) withholds(m core.MemberMessage) bool {
 }
 
 // sendWithheld ends the effect of Withhold. mu is held.
-func (c *Client) sendWithheld(l *leaseContext) {
+func (rn *runner) sendWithheld(l *leaseContext) {
 	m := l.unsent
 	l.withheld, l.unsent = false, nil
 	if m != nil {
-		l.holder.transmit(c.clock.Now(), *m)
+		l.holder.transmit(rn.clock.Now(), *m)
 	}
 }

@@ -9,8 +9,9 @@ import (
 // NoWitness is the value of [Options.Witness] that makes successors wait for the lease after a crash.
 const NoWitness = witness.Off
 
-// witnessLink is the client's connection to a shared witness. Client.mu guards it.
+// witnessLink is the client's connection to a shared witness. mu guards it.
 type witnessLink struct {
+	*common
 	key witness.Key // empty: no witness is used
 	end func()      // returns when the witness can no longer report; nil: not linked yet
 }
@@ -32,28 +33,30 @@ func (o *Options) newExitKey() witness.Key {
 	return key
 }
 
-// linkWitness entrusts the client's sessions to the witness. mu is held.
-func (c *Client) linkWitness() {
-	key := c.witness.key
-	if key == "" || c.witness.end != nil {
+// link entrusts the client's sessions to the witness. mu is held.
+func (w *witnessLink) link() {
+	key := w.key
+	if key == "" || w.end != nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(w.ctx)
 	ended := make(chan struct{})
-	c.witness.end = func() { cancel(); <-ended }
-	c.tasks.Go(func() {
+	w.end = func() { cancel(); <-ended }
+	w.tasks.Go(func() {
 		defer close(ended)
-		witness.Link(ctx, c.o.Witness, key, c.logger)
+		witness.Link(ctx, w.o.Witness, key, w.logger)
 	})
 }
 
 // DisableWitness has the effect of [NoWitness] from now on. Call it before starting a child process that acts under
 // this client's lease and could outlive it.
-func (c *Client) DisableWitness() {
-	c.mu.Lock()
-	end := c.witness.end
-	c.witness.key = ""
-	c.mu.Unlock()
+func (c *Client) DisableWitness() { c.witness.disable() }
+
+func (w *witnessLink) disable() {
+	w.mu.Lock()
+	end := w.end
+	w.key = ""
+	w.mu.Unlock()
 	if end != nil {
 		end()
 	}
