@@ -27,7 +27,7 @@ const patience = 10 * time.Second
 const commonSettings = `scopes: [global-control]
 shards: [{namespace: nodes, from: "0", to: "1"}]
 access:
-  grants: [{match: "spiffe://compat/member/*", scopes: ["*"]}]
+  grants: [{match: "spiffe://compat/member/*", maxPriority: 10, scopes: ["*"]}]
 `
 
 // longLeases keeps nodes from losing their scopes on a loaded machine.

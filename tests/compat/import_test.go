@@ -75,10 +75,13 @@ func importStore(t *testing.T, r release, server *storeserver.Server, folder str
 	c, stored := loadStore(t, r, server, folder)
 	n := c.Nodes[0]
 	c.wantImportAdvice(n, r)
-	// The store itself is refused too, so an empty data directory does not start a new registry.
-	must(t, os.Rename(c.dataDir(n), c.dataDir(n)+"-aside"))
-	c.wantImportAdvice(n, r)
-	must(t, errors.Join(os.RemoveAll(c.dataDir(n)), os.Rename(c.dataDir(n)+"-aside", c.dataDir(n))))
+	// The store itself is refused too, so an empty data directory does not start a new registry. Once an import has begun,
+	// the closed log prevents that.
+	if !strings.Contains(folder, "begun") {
+		must(t, os.Rename(c.dataDir(n), c.dataDir(n)+"-aside"))
+		c.wantImportAdvice(n, r)
+		must(t, errors.Join(os.RemoveAll(c.dataDir(n)), os.Rename(c.dataDir(n)+"-aside", c.dataDir(n))))
+	}
 
 	// An impossible --above ends the import after it has closed the old log, and before it has filled the new one.
 	if _, err := c.importNode(n, "--above", "9007199254740992"); err == nil || !strings.Contains(err.Error(), "check --above") {

@@ -49,7 +49,7 @@ func TestExternalStoresOpenWhole(t *testing.T) {
 				if kind == storeserver.Postgres {
 					wantOrdersGuarded(t, server)
 				}
-				if r == lastRelease() || !testing.Short() {
+				if r.isThorough() {
 					c.wantWorkContinues(r, stored)
 				}
 			})
