@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -28,7 +29,6 @@ import (
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
 const outdatedProtocol = registry.OldestServed - 1
@@ -36,6 +36,7 @@ const outdatedProtocol = registry.OldestServed - 1
 // oldCopy is a replica that supports only the protocol of release 0.8. Its session leads the scope "work".
 type oldCopy struct {
 	*host.Host
+	link   *memstore.Link
 	token  core.Token
 	halted atomic.Bool
 	kill   func()
@@ -49,12 +50,13 @@ func (noDisk) Prepare(*raftpb.Snapshot) error { return nil }
 // startOld starts such a copy. Its session claims that the copy supports the given protocol.
 func (f *fleet) startOld(protocol uint32, release string) *oldCopy {
 	ctx, kill := context.WithCancel(f.Context())
-	c := &oldCopy{kill: kill, Host: coretest.Must(host.NewDirect(host.Options{
+	link := f.Link(time.Millisecond)
+	c := &oldCopy{link: link, kill: kill, Host: coretest.Must(host.NewDirect(host.Options{
 		Core: log.Config{
 			ID: 1, Voters: []core.NodeID{1}, ClusterID: store.DirectCluster, Store: true, DirectTTL: direct.DefaultTTL,
 			FormationWindow: time.Millisecond, MaxVersion: outdatedProtocol,
 		},
-		Log: noDisk{}, Store: coretest.Must(f.Link(time.Millisecond).Open(ctx, nil)), Clock: virtualClock{},
+		Log: noDisk{}, Store: coretest.Must(link.Open(ctx, nil)), Clock: virtualClock{},
 	}))}
 	f.tasks.Go(func() { c.halted.Store(c.Run(ctx) != nil && ctx.Err() == nil) })
 	do := func(command *logpb.Command) *core.Result {
@@ -123,20 +125,30 @@ func (f *fleet) startOn(l *mortalLink, o direct.Options) (*direct.Copy, error) {
 	return c, err
 }
 
-// stored reads the registry as a backup does.
-func (f *fleet) stored(l *mortalLink) *registry.Registry {
-	return coretest.Must(backup.ReadLog(f.Context(), coretest.Must(l.open(f.Context(), nil)))).Registry
+// stored reads the registry from the store.
+func (f *fleet) stored() *registry.Registry {
+	s, reader := stores.New(f.Link(0), store.DirectCluster), external.NewReader(0)
+	for done := false; !done; {
+		done = coretest.Must(reader.Take(s.Do(f.Context(), &store.Call{Fetch: reader.Next()})))
+	}
+	g, _, _ := reader.Registry()
+	return g
 }
 
 func TestACopyRaisesTheRegistryOnlyAfterAnOldCopyHasStopped(t *testing.T) {
 	for _, ahead := range []time.Duration{0, time.Hour} { // of the new copy's wall clock
 		withFleet(t, func(f *fleet) {
 			old, link, logged := f.startOld(outdatedProtocol, "0.8.0"), f.mortal(), &bytes.Buffer{}
-			f.tasks.Go(func() { // no copy can renew for longer than a lease
+			f.tasks.Go(func() { // the store is away for longer than a lease, and the old copy reconnects last
 				<-time.After(10 * time.Second)
+				if old.link.Set(memstore.Refusing); ahead == 0 {
+					<-time.After(3 * time.Second / 2) // so the new copy has seen the last renewal
+				}
 				f.Set(memstore.Refusing)
 				<-time.After(2 * direct.DefaultTTL)
 				f.Set(memstore.Up)
+				<-time.After(time.Second / 2)
+				old.link.Set(memstore.Up)
 			})
 			clock := datedClock{Offset: wallclock.Offset(ahead)}
 			var told string
@@ -175,7 +187,7 @@ func TestACopyThatCanFollowDoesNotDelayTheRaise(t *testing.T) {
 	})
 }
 
-func TestQueriesAndBackupsLeaveAnOutdatedRegistryAlone(t *testing.T) {
+func TestQueriesLeaveAnOutdatedRegistryAlone(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		withFleet(t, func(f *fleet) {
 			old, link := f.startOld(outdatedProtocol, "0.8.0"), f.mortal()
@@ -193,7 +205,7 @@ func TestQueriesAndBackupsLeaveAnOutdatedRegistryAlone(t *testing.T) {
 			if err := tool.Client.Declare(f.Context(), client.Scope{ID: "new"}); err == nil || !strings.Contains(err.Error(), "can only read it") {
 				f.Errorf("a change returned %v", err)
 			}
-			if g := f.stored(link); g.RulesVersion() != outdatedProtocol || link.writes.Load() != 0 {
+			if g := f.stored(); g.RulesVersion() != outdatedProtocol || link.writes.Load() != 0 {
 				f.Fatalf("after %d writes, the registry is at protocol %d", link.writes.Load(), g.RulesVersion())
 			}
 			if err := tool.Upgrade(f.Context()); err != nil || tool.Protocol() != registry.ProtocolVersion {
@@ -222,7 +234,7 @@ func TestACopyRaisesAgainIfTheStoreLosesTheRaise(t *testing.T) {
 		elected := f.serve(process{Client: c.Client}, client.Scope{ID: "spare"})
 		first := within(f, time.Minute, elected)
 		f.restart(time.Second, before)
-		if next := within(f, time.Minute, elected); next.Fence <= first.Fence || f.stored(f.mortal()).RulesVersion() != registry.OldestServed {
+		if next := within(f, time.Minute, elected); next.Fence <= first.Fence || f.stored().RulesVersion() != registry.OldestServed {
 			f.Errorf("fence %d follows %d, at protocol %d", next.Fence, first.Fence, c.Protocol())
 		}
 	})
@@ -236,7 +248,7 @@ func TestACopyDiesAtEachWriteOfItsFirstStart(t *testing.T) {
 				old := f.startOld(outdatedProtocol, "0.8.0")
 				old.kill()
 				<-time.After(time.Minute)
-				had := f.stored(f.mortal())
+				had := f.stored()
 				if restarted {
 					f.Restart(nil)
 				}
@@ -255,7 +267,7 @@ func TestACopyDiesAtEachWriteOfItsFirstStart(t *testing.T) {
 					f.Fatalf("%s: the first copy has fence %d", where, highest)
 				}
 				next := within(f, time.Minute, f.serve(f.near(client.Options{}), client.Scope{ID: "work"}))
-				g := f.stored(f.mortal())
+				g := f.stored()
 				if next.Fence <= highest || g.RulesVersion() != registry.OldestServed || len(g.Scopes()) != len(had.Scopes()) {
 					f.Errorf("%s: fence %d follows %d; protocol %d, scopes %v", where, next.Fence, highest, g.RulesVersion(), g.Scopes())
 				}
