@@ -52,7 +52,7 @@ type outage struct {
 // outageTroubles reports each cause once for each set, and once for all other scopes. The largest outage comes first.
 func (a Advisor) outageTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
 	listed := status.GetVacancies()
-	if len(status.GetSets()) > 0 { // nodes before 0.8 summarize no sets
+	if len(status.GetSets()) > 0 { // their vacancies are summarized below
 		listed = status.GetOtherVacancies()
 	}
 	var outages []outage

@@ -32,8 +32,8 @@ type memory struct {
 	revision uint64
 	// stamps translates the wall times at which outages began, as their writers stored them, to this process's clock.
 	stamps map[int64]time.Time
-	// down has the beginnings of the outages whose stored times can restart without any service: a client before 0.9 reports no
-	// failures, and a registry before protocol 10 records none.
+	// down has the beginnings of the outages whose stored times can restart without any service: a member need not report
+	// that its work has failed.
 	down       map[string]time.Time
 	failing    map[topic]time.Time // since when every look has seen a failing shard in a set
 	severities map[topic]Severity  // of all outages
