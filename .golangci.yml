@@ -33,7 +33,7 @@ linters:
         - (*os.File).Close
         - (net.Listener).Close
         - (*google.golang.org/grpc.ClientConn).Close
-        - (*github.com/omnirelay/leadership/adapters/transport.Channel).Close
+        - (*github.com/omnirelay/leadership/internal/network/transport.Channel).Close
         # What it could not tell the registry, the lease tells.
         - (*github.com/omnirelay/leadership/adapters/client.Client).Close
         # Cleaning up: what is gone already is as good.

@@ -37,8 +37,8 @@ SIMULATOR = sim cmd/simrun
 # These run on one goroutine, or test the other packages from outside.
 NO_RACE = ci cmd core examples fuzz leadershiptest sim tests wire
 
-# internal/ starts first, because its backup and audit tests compute longest under the race detector.
-RACED = $(filter ./internal/%,$(PACKAGES)) $(call except,$(NO_RACE) internal)
+# The private packages start first, because their backup and audit tests compute longest under the race detector.
+RACED = $(filter ./cmd/leaderd/% ./internal/% ./cmd/internal/% ./cmd/omnirelay/%,$(PACKAGES)) $(call except,$(NO_RACE) internal)
 
 # These tests of tests/direct run crowds or long outages, which take minutes under the race detector.
 TOO_LONG_TO_RACE = Cron|Crowd|Hundreds|BeyondTheLimit|WaitingJobs|KilledWaiters|Minutes|WrongDate|Starve|ColdStart|NewMachine
@@ -50,7 +50,7 @@ PARTLY_SLOW = $(call slow,2,"./" $$1)
 SLOW_TESTS = '^($(call slow,2,$$2,| paste -sd '|' -))$$'
 
 # core gives the first result quickly. The others wait longest, so they start early and the rest uses the CPUs meanwhile.
-FIRST = ./core ./adapters/gossip ./adapters/node ./tests/cluster ./tests/acceptance
+FIRST = ./core ./internal/network/gossip ./adapters/node ./tests/cluster ./tests/acceptance
 
 # Tests make much garbage and keep little. The Make of macOS ignores .SHELLFLAGS, so the pipe needs its own pipefail.
 run_tests = set -o pipefail; GOGC=400 go test $(TEST_FLAGS) -json -short -p $(call cpus_plus,2) -parallel 6 -timeout 45m $(1) | go run ./ci/testreport
@@ -100,7 +100,7 @@ test-slow: ## Run the tests in ci/slow-tests.txt, which make test skips; needs o
 
 .PHONY: test-large
 test-large: ## Run the tests of the largest registries and the longest waits, which make test skips
-	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped|ALostLockIsAnOutageForAnHour)$$' ./core/registry/internal/apply ./internal/tool/backup ./internal/meshrun
+	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped|ALostLockIsAnOutageForAnHour)$$' ./core/registry/internal/apply ./cmd/leaderd/internal/backup ./cmd/omnirelay/meshrun
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)
@@ -108,7 +108,7 @@ test-short: ## Test the core and the simulator (one minute)
 
 # With more than one CPU, the detector crashes at random in virtual time: https://go.dev/issue/78156.
 .PHONY: test-race
-test-race: ## Test adapters/, internal/, tests/direct and a few swarm seeds under the race detector; needs a C compiler
+test-race: ## Test the libraries, tests/direct and a few swarm seeds under the race detector; needs a C compiler
 	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 45m $(RACED)
 	go test $(TEST_FLAGS) -race -short -cpu 1 -timeout 45m -skip '$(TOO_LONG_TO_RACE)' ./tests/direct
 	LEADERSHIP_TEST_SEED=$(RACED_SEEDS) go test $(TEST_FLAGS) -race -cpu 1 -timeout 45m -run '^TestSwarm$$' -skip 'TestSwarm/(routing|rush|fleet|loading|mesh|operators|bystanders|turns|batches|issuer)' ./tests/swarm

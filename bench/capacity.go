@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 const capacityTTL = 10 * time.Second

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // mostClients is how many clients subscribers have at most: one each, like services of their own,

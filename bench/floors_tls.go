@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // bareHandshakes returns how long this machine needs for n TCP connections with mutual TLS, and nothing else. Both ends

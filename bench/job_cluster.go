@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

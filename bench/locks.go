@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // lock is a leadership in one server, with a fence that is on its disk. It does not outlive that server, so it is

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // startMeshNodes starts three nodes on one core, with the store and the distance that the flags ask for. A store's server may use

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/faultproxy"
+	"github.com/omnirelay/leadership/internal/testkit/faultproxy"
 )
 
 // proxy stands between clients and a TCP server. It adds a delay to each round trip, and counts the server's bytes and

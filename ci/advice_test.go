@@ -13,10 +13,10 @@ import (
 
 // advisers lists the functions that suggest a command, by directory.
 var advisers = map[string][]string{
-	"adapters/node":    {"hint"},
-	"cmd/omnirelay":    {"hint", "a.hint", "zoneHint"},
-	"internal/health":  {"a.command"},
-	"internal/meshrun": {"r.Hint"},
+	"adapters/node":           {"hint"},
+	"cmd/omnirelay":           {"hint", "a.hint", "zoneHint"},
+	"internal/monitor/health": {"a.command"},
+	"cmd/omnirelay/meshrun":   {"r.Hint"},
 }
 
 // A name can begin with a dash. In a suggested command, it must be the value of a flag, or be marked so that it follows "--".

@@ -16,7 +16,7 @@ var outsideGate = map[string]string{
 
 // Beyond the tests of make test and make test-slow, .ci/run must run all tests of these directories.
 var (
-	inGate      = []string{"tests/compat", "adapters/stores/postgres", "adapters/fence/sqlfence", "adapters/fence/pgxfence", "internal/sqlguard"}
+	inGate      = []string{"tests/compat", "adapters/stores/postgres", "adapters/fence/sqlfence", "adapters/fence/pgxfence", "internal/storage/sqlguard"}
 	racedInGate = []string{"adapters/client", "adapters/host"}
 )
 

@@ -81,7 +81,7 @@ func refused(imported string) string {
 	if reason, banned := coreBans[imported]; banned {
 		return reason
 	}
-	if coreImports[imported] != "" || ours(imported) { // ours: TestLayers decides
+	if coreImports[imported] != "" || ours(imported) { // ours: TestImportsFollowTheOrderOfFolders decides
 		return ""
 	}
 	return "not on the allow-list in ci/imports_test.go: add it with a reason, or do it in an adapter"

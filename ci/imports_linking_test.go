@@ -10,8 +10,8 @@ import (
 // A copy in direct mode serves only its own process, so it must not import what only a node or a command uses.
 func TestACopyImportsOnlyWhatItUses(t *testing.T) {
 	unused := []string{
-		module + "/adapters/api", module + "/adapters/gossip", module + "/adapters/page", module + "/adapters/telemetry",
-		module + "/docs", module + "/internal/leaseapi",
+		module + "/internal/server/api", module + "/internal/network/gossip", module + "/internal/server/page", module + "/internal/monitor/telemetry",
+		module + "/docs", module + "/internal/server/leaseapi",
 		"github.com/hashicorp/", "github.com/prometheus/", "github.com/spf13/", "go.yaml.in/", "google.golang.org/grpc/reflection",
 	}
 	for _, p := range listPackages(t, "-deps", "./adapters/direct/...") {
@@ -38,11 +38,11 @@ func TestTheLinkerDropsWhatACopyDoesNotUse(t *testing.T) {
 		t.Fatalf("go tool nm: %v", err)
 	}
 	for methods, want := range map[string]bool{
-		module + "/core/internal/direct.(*Log).": true,
-		module + "/core/log/raft.(*Log).":        false,
-		module + "/core/log/external.(*Log).":    false,
-		"go.etcd.io/raft/v3.(*RawNode).":         false,
-		"github.com/quic-go/quic-go.(*Conn).":    false,
+		module + "/core/log/direct.(*Log).":   true,
+		module + "/core/log/raft.(*Log).":     false,
+		module + "/core/log/external.(*Log).": false,
+		"go.etcd.io/raft/v3.(*RawNode).":      false,
+		"github.com/quic-go/quic-go.(*Conn).": false,
 	} {
 		if linked := strings.Contains(string(symbols), " "+methods); linked != want {
 			t.Errorf("%s* is linked: %v, want %v; go build -ldflags=-dumpdep shows what refers to it", methods, linked, want)

@@ -122,3 +122,12 @@ func TestTheSDKLinksNoRaftOrYAML(t *testing.T) {
 		}
 	}
 }
+
+// A resource that only guards its data needs no SDK.
+func TestTheGuardsLinkNoSDK(t *testing.T) {
+	for _, p := range listPackages(t, "-deps", "./adapters/fence/...") {
+		if isUnder(p.ImportPath, module+"/adapters/client", module+"/internal/network/transport") {
+			t.Errorf("%s is linked", p.ImportPath)
+		}
+	}
+}

@@ -10,35 +10,36 @@ import (
 	"testing/fstest"
 )
 
-// rawRead matches the calls that read a file or PEM without internal/base/inputfile. They have no size limit, fail on a byte
+// rawRead matches the calls that read a file or PEM without internal/text/inputfile. They have no size limit, fail on a byte
 // order mark, or skip a damaged certificate silently.
 var rawRead = regexp.MustCompile(`\bos\.(ReadFile|Open)\b|\btls\.LoadX509KeyPair\(|\.AppendCertsFromPEM\(|\bpem\.Decode\(`)
 
 // rawReaders are the files and directories that read no file from a person, with what they read instead.
 var rawReaders = map[string]string{
-	"adapters/disk/disk.go":                "directories, to sync them",
-	"adapters/fence/file.go":               "the high-water marks that a guard wrote",
-	"internal/audit/auditdb/":              "a node's data",
-	"adapters/raftlog/":                    "a node's data",
-	"adapters/spawn/":                      "the output of child processes",
-	"adapters/storeserver/":                "the logs of servers for tests",
-	"adapters/supervisor/":                 "/proc and cgroups",
-	"bench/":                               "/proc and the output of child processes",
-	"internal/tool/conform/direct.go":      "the certificates that the suite wrote",
-	"ci/":                                  "generated files",
-	"examples/core/":                       "its own state, in a module that cannot import internal packages",
-	"examples/coordinator/demo/":           "the output of child processes",
-	"internal/direct/boot.go":              "/proc",
-	"internal/legacy/format2/":             "a node's data",
-	"internal/tool/backup/":                "backups, which are binary and have their own limits",
-	"internal/tool/devcluster/defaults.go": "the cluster files that it wrote, byte for byte",
-	"internal/base/inputfile/":             "it is the reader",
-	"internal/node/heaptrim/limit.go":      "/proc and cgroups",
-	"adapters/node/migrated.go":            "the note that leaderd migrate wrote",
-	"internal/witness/kernel_linux.go":     "/proc",
-	"internal/testcluster/":                "certificates that it issued in memory",
-	"sim/plants/":                          "source code, byte for byte",
-	"tests/":                               "what tests wrote",
+	"internal/system/disk/disk.go":             "directories, to sync them",
+	"adapters/fence/file.go":                   "the high-water marks that a guard wrote",
+	"internal/storage/auditdb/":                "a node's data",
+	"adapters/raftlog/":                        "a node's data",
+	"adapters/spawn/":                          "the output of child processes",
+	"internal/testkit/storeserver/":            "the logs of servers for tests",
+	"adapters/supervisor/":                     "/proc and cgroups",
+	"bench/":                                   "/proc and the output of child processes",
+	"cmd/omnirelay/internal/conform/direct.go": "the certificates that the suite wrote",
+	"ci/":                                         "generated files",
+	"examples/core/":                              "its own state, in a module that cannot import internal packages",
+	"examples/coordinator/demo/":                  "the output of child processes",
+	"adapters/direct/boot.go":                     "/proc",
+	"internal/storage/format2/":                   "a node's data",
+	"cmd/leaderd/internal/backup/":                "backups, which are binary and have their own limits",
+	"cmd/leaderd/internal/devcluster/defaults.go": "the cluster files that it wrote, byte for byte",
+	"internal/text/inputfile/":                    "it is the reader",
+	"cmd/leaderd/internal/heaptrim/limit.go":      "/proc and cgroups",
+	"adapters/node/migrated.go":                   "the note that leaderd migrate wrote",
+	"internal/member/witness/kernel_linux.go":     "/proc",
+	"internal/testkit/testcluster/":               "certificates that it issued in memory",
+	"internal/testkit/apitest/pki.go":             "certificates that it issued in memory",
+	"sim/plants/":                                 "source code, byte for byte",
+	"tests/":                                      "what tests wrote",
 }
 
 func rawReads(t *testing.T, tree fs.FS) (problems []string) {
@@ -60,7 +61,7 @@ func rawReads(t *testing.T, tree fs.FS) (problems []string) {
 		}
 		source, err := fs.ReadFile(tree, path)
 		for _, call := range rawRead.FindAllString(string(source), -1) {
-			problems = append(problems, path+" uses "+strings.Trim(call, ".(")+": use internal/base/inputfile, or add the file to rawReaders if no person writes what it reads")
+			problems = append(problems, path+" uses "+strings.Trim(call, ".(")+": use internal/text/inputfile, or add the file to rawReaders if no person writes what it reads")
 		}
 		return err
 	})

@@ -26,16 +26,16 @@ var (
 
 // versionReaders are the files and directories that may read the protocol version of a registry, with the reason.
 var versionReaders = map[string]string{
-	"core/registry/version.go":         "it decides whether a registry is served",
-	"core/replica/version.go":          "it activates later protocols",
-	"core/replica/raise.go":            "messages name the protocol",
-	"core/internal/direct/raise.go":    "messages name the protocol",
-	"core/internal/direct/recovery.go": "a registry that the store has lost begins again at its protocol",
-	"internal/direct/protocol.go":      "omnirelay store upgrade shows it",
-	"internal/legacy/format1/":         "it replays the logs of release 0.1",
-	"internal/tool/backup/fence.go":    "it says how long a stored registry will wait after a jump",
-	"ci/protocols/":                    "it tests the replay",
-	"sim/":                             "it checks the activation and the raise",
+	"core/registry/version.go":             "it decides whether a registry is served",
+	"core/replica/version.go":              "it activates later protocols",
+	"core/replica/raise.go":                "messages name the protocol",
+	"core/log/direct/raise.go":             "messages name the protocol",
+	"core/log/direct/recovery.go":          "a registry that the store has lost begins again at its protocol",
+	"adapters/direct/protocol.go":          "omnirelay store upgrade shows it",
+	"cmd/leaderd/internal/format1/":        "it replays the logs of release 0.1",
+	"cmd/leaderd/internal/backup/fence.go": "it says how long a stored registry will wait after a jump",
+	"ci/protocols/":                        "it tests the replay",
+	"sim/":                                 "it checks the activation and the raise",
 }
 
 // productSources returns the Go files without tests and generated code, by their paths.

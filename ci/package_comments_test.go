@@ -2,6 +2,7 @@ package ci_test
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +20,33 @@ var forUsers = []string{
 	"core/store", "adapters/stores", "adapters/stores/*", "adapters/logtest",
 }
 
+// notPrivate lists the packages that are not for users, but that Go's rule for internal directories cannot hide, with the reason.
+var notPrivate = map[string]string{
+	"adapters/direct":       "it imports public packages, and has users in several folders",
+	"adapters/node/nodeenv": "the same",
+	"cmd/omnirelay/meshrun": "the same",
+	"adapters/spawn":        "an example imports it",
+	"core/coretest":         "core imports nothing outside core, and other folders use this package too",
+	"core/log/*":            "the same",
+	"core/runqueue":         "the same",
+	"wire/nodepb":           "wire/codec needs it",
+	"wire/nodewire":         "the same",
+	"docs":                  "go:embed reads only a package's own directory",
+	"sim":                   "cmd/simrun imports it",
+	"sim/check":             "the same",
+	"sim/plants":            "the same",
+	"ci/mutants/active":     "changed copies of core import it",
+	"ci/protocols/switches": "the same",
+	"ci/protocols/recorded": "the registry's tests import it",
+}
+
+func matchesAny(patterns []string, directory string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, err := path.Match(pattern, directory)
+		return ok && err == nil
+	})
+}
+
 // Go's package index shows only the first sentence of a package's comment, so that sentence must warn users off.
 func TestEveryPackageSaysWhatItIs(t *testing.T) {
 	report(t, packageCommentProblems(listPackages(t, "./...")))
@@ -28,10 +56,7 @@ func packageCommentProblems(pkgs []listed) (problems []string) {
 	for _, p := range pkgs {
 		directory := path.Clean("." + strings.TrimPrefix(p.ImportPath, module))
 		public := p.Name != "main" && !slices.Contains(strings.Split(directory, "/"), "internal")
-		offered := slices.ContainsFunc(forUsers, func(pattern string) bool {
-			ok, err := path.Match(pattern, directory)
-			return ok && err == nil
-		})
+		offered := matchesAny(forUsers, directory)
 		warning := "Package " + p.Name + " is not for use outside this module."
 		switch {
 		case len(p.GoFiles) == 0: // go list reads no comment in tests
@@ -39,8 +64,10 @@ func packageCommentProblems(pkgs []listed) (problems []string) {
 			problems = append(problems, directory+" has no package comment")
 		case offered && p.Doc == warning:
 			problems = append(problems, directory+" is listed in forUsers, but its comment warns users off")
+		case public && !offered && !matchesAny(slices.Collect(maps.Keys(notPrivate)), directory):
+			problems = append(problems, directory+" is public: move it below an internal directory, or add it to forUsers")
 		case public && !offered && p.Doc != warning:
-			problems = append(problems, fmt.Sprintf("%s is public: add it to forUsers, or begin its comment with %q", directory, warning))
+			problems = append(problems, fmt.Sprintf("%s is not for users: begin its comment with %q", directory, warning))
 		}
 	}
 	return problems
@@ -52,9 +79,10 @@ func TestAMisleadingPackageCommentIsFound(t *testing.T) {
 		{"", "a", plain, ""},
 		{"/adapters/stores/a", "a", plain, ""},
 		{"/adapters/stores/a", "a", warning, "warns users off"},
-		{"/adapters/a", "a", warning, ""},
-		{"/adapters/a", "a", plain, "begin its comment"},
-		{"/adapters/client/a", "a", plain, "begin its comment"},
+		{"/adapters/spawn", "a", warning, ""},
+		{"/adapters/spawn", "a", plain, "begin its comment"},
+		{"/adapters/a", "a", warning, "move it below"},
+		{"/adapters/client/a", "a", plain, "move it below"},
 		{"/cmd/a", "main", plain, ""},
 		{"/core/internal/a", "a", plain, ""},
 		{"/core/internal/a", "a", "", "has no package comment"},

@@ -17,11 +17,11 @@ const (
 	releaseList  = "tests/compat/releases.txt"
 	fixtureDir   = "tests/compat/testdata/fixtures"
 	releaseTable = "docs/reference/compatibility.md"
-	versionFile  = "internal/base/buildinfo/buildinfo.go"
+	versionFile  = "internal/system/buildinfo/buildinfo.go"
 )
 
 // storedCommits are the lines that must keep a commit, because it is part of stored data. No message shows them.
-var storedCommits = map[string]string{"internal/legacy/format1/postgres.go": "const keptPrefix = "}
+var storedCommits = map[string]string{"cmd/leaderd/internal/format1/postgres.go": "const keptPrefix = "}
 
 var (
 	releaseLine = regexp.MustCompile(`(?m)^(\d\S*) (\w+) (\d+) (\d+)$`)

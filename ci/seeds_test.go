@@ -9,7 +9,7 @@ import (
 func unseeded(pkgs []listed) (paths []string) {
 	for _, p := range pkgs {
 		imports := slices.Concat(p.TestImports, p.XTestImports)
-		if slices.Contains(imports, "pgregory.net/rapid") && !slices.Contains(imports, module+"/internal/base/testseed/rapidseed") {
+		if slices.Contains(imports, "pgregory.net/rapid") && !slices.Contains(imports, module+"/internal/testkit/testseed/rapidseed") {
 			paths = append(paths, p.ImportPath)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/server/api"
+	"github.com/omnirelay/leadership/internal/server/service"
 )
 
 // callers are the credentials that a call may show, as authorization headers.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/internal/auth/access"
 )
 
 // A bearer token is believed only when an issuer signed it for this cluster and it has

@@ -3,7 +3,7 @@ package fuzz_test
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/gossip"
+	"github.com/omnirelay/leadership/internal/network/gossip"
 )
 
 // FuzzGossipKeys: a key file is refused or has a few keys of a right size.

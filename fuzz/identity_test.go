@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // certificate makes a real one with the given names, nil when none can be made.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // Cluster is three nodes that run on the machines node-1, node-2 and node-3. Call its methods from the goroutine

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 	"github.com/omnirelay/leadership/sim/internal/document"
 )
 

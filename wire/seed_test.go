@@ -1,3 +1,3 @@
 package wire
 
-import _ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
+import _ "github.com/omnirelay/leadership/internal/testkit/testseed/rapidseed"

@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // Waking up costs a node several times as much as a keepalive does. So members send their keepalives at round times of the wall

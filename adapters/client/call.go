@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/downgrade"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/base/resolve"
-	"github.com/omnirelay/leadership/internal/trust/renewal"
+	"github.com/omnirelay/leadership/internal/network/downgrade"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/renewal"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/internal/base/strict"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
+	"github.com/omnirelay/leadership/internal/text/strict"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // common is what all parts of a [Client] share: its settings, its lifetime and its lock.

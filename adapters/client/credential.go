@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/adapters/watched"
-	"github.com/omnirelay/leadership/internal/trust/tokenfile"
+	"github.com/omnirelay/leadership/internal/network/tokenfile"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/network/watched"
 )
 
 // MemberID returns the id under which this process campaigns. If the nodes choose it (see [Options.MemberID]), it is

@@ -10,7 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	coreregistry "github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // Whoever declares while another declaration is under way shares the next request. One that is

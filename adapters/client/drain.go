@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // RunAndDrain is like [Client.Run], but when ctx ends, the process keeps leading each scope until its successor has returned

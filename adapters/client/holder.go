@@ -4,10 +4,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/internal/system/clock"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 // holder holds one lease, in one session after another. A client has its own, and in direct mode one for each [jobSession].

@@ -7,7 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/base/copylink"
+	"github.com/omnirelay/leadership/internal/member/copylink"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/overtime"
+	"github.com/omnirelay/leadership/internal/network/overtime"
 )
 
 // jobs has the calls of RunJob and Lock, their takes, and in direct mode their sessions.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestLocksOfOneClientGoByPriorityAndThenByArrival(t *testing.T) {

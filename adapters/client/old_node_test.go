@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/routefeed"
+	"github.com/omnirelay/leadership/internal/member/routefeed"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestACallThatANodeLacksSaysToUpgradeTheNodes(t *testing.T) {

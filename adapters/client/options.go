@@ -15,11 +15,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/base/copylink"
+	"github.com/omnirelay/leadership/internal/member/copylink"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // MaxEndpoints is the maximum length of [Options.Endpoints].

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestPrepareTimeoutIsBounded(t *testing.T) {

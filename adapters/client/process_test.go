@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestEachOpenClientHasItsOwnProcessName(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // A client without a credential of its own takes clients.read from the cluster file. The nodes may allow anonymous reads, so it

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
-	"github.com/omnirelay/leadership/internal/trust/renewal"
+	"github.com/omnirelay/leadership/internal/network/renewal"
 )
 
 // orAnonymous returns a dialer whose connections go without clients.read if a node refuses it but allows anonymous reads.

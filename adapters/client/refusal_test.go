@@ -16,8 +16,8 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // refuseScope makes a node refuse every request that campaigns for a scope.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // noticeableSuspension is the least time by which timers must have fallen behind the lease clock to wake the clients.

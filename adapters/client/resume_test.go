@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // suspendableClock runs like the timers, plus the suspensions that a test adds.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/downgrade"
+	"github.com/omnirelay/leadership/internal/network/downgrade"
 )
 
 // attempt is one try to attach to a node.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

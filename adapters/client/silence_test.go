@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // On a slow link, a keepalive is sent before the previous one is acknowledged.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/webproxy"
+	"github.com/omnirelay/leadership/internal/network/webproxy"
 )
 
 // StampCalls returns options for [grpc.NewClient]. Calls made with a context from [Client.Run] then carry its

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // stuck has alice lead scope a with a function that returns only when told, while bob waits.

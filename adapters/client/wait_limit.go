@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/overtime"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // A caller that gives up says why. A registry that hangs must not delay that, and a slow one must not look unreachable. So the client

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestACallMayWinBeforeItHasBegunButNotBeforeItsPeriod(t *testing.T) {

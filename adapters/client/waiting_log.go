@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/omnirelay/leadership/internal/base/copylink"
+	"github.com/omnirelay/leadership/internal/member/copylink"
 )
 
 // This file keeps a long outage from filling the log. The client goes from node to node meanwhile, and finds each of them in turn

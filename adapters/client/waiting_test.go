@@ -10,9 +10,9 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/service/explain"
+	"github.com/omnirelay/leadership/internal/server/explain"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

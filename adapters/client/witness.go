@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/internal/member/witness"
 )
 
 // NoWitness is the value of [Options.Witness] that makes successors wait for the lease after a crash.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/auth/access"
 )
 
 // Access settles who may call the public API, and what for.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/internal/auth/access"
 )
 
 func TestAccessDefaults(t *testing.T) {

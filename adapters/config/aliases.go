@@ -1,8 +1,8 @@
 package config
 
 import (
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/gossip"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/network/gossip"
 )
 
 // These types let a program set access rules and gossip in code. Their fields are the settings in

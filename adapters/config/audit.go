@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/lazy"
+	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/core"
 	coreregistry "github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/network/gossip"
 )
 
 // Config holds the settings under mesh.leadership. docs/reference/configuration.md, which is generated from these structs,

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/omnirelay/leadership/internal/base/lazy"
-	"github.com/omnirelay/leadership/internal/base/strict"
-	"github.com/omnirelay/leadership/internal/base/strict/strictyaml"
+	"github.com/omnirelay/leadership/internal/text/lazy"
+	"github.com/omnirelay/leadership/internal/text/strict"
+	"github.com/omnirelay/leadership/internal/text/strict/strictyaml"
 )
 
 // prefixes start the name of every variable that overrides a setting, in any case:

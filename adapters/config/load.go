@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/omnirelay/leadership/adapters/gossip"
-	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/network/gossip"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 // rootKey is where our settings stand in the file.

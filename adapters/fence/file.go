@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 // File implements [Marks] and [Forgetter] with a single file. A save replaces a small file and appends to a large one.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 func TestOptionsAreChecked(t *testing.T) {

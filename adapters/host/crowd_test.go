@@ -11,7 +11,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // crowd are members of other processes.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/server/stream"
 )
 
 // Snapshot returns the tokens of all current leaders, sorted by scope, and the revision of this node's

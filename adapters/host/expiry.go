@@ -6,7 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 // ExpiresAt estimates when a session expires unless it is renewed, in Unix nanoseconds. The estimate is

@@ -6,7 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/base/alarm"
+	"github.com/omnirelay/leadership/internal/system/alarm"
 )
 
 // bundleTime is how long a renewal waits for others to come, so that a turn of the loop, a

@@ -7,8 +7,8 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/alarm"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/system/alarm"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestACommandWaitsForTheOneItAnnouncesButNotForEver(t *testing.T) {

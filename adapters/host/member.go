@@ -7,7 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 // withMember calls f with the own member, under its lock, unless there is none or the loop has ended.

@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // slowMachine is a disk and a clock in virtual time.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/server/stream"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // bubbleClock follows virtual time, and can also jump as after a suspension.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 const (

@@ -13,13 +13,13 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/omnirelay/leadership/adapters/host"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // Figures measures three replicas, each with a member, over a kind of log; f nil:

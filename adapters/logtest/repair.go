@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // loseAndRepair makes the factory's first damage to entries below running replicas. An inspection must find it, and the

@@ -18,11 +18,11 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/host"
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 var voters = []core.NodeID{1, 2, 3}

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // LogStore is what an adapter offers of a store; see store.Call.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/audit/auditquery"
-	"github.com/omnirelay/leadership/internal/audit/storetrail"
+	"github.com/omnirelay/leadership/internal/storage/auditquery"
+	"github.com/omnirelay/leadership/internal/storage/storetrail"
 )
 
 // auditTrail searches a trail that has a gap, trims it by size and by age, and replaces the trimmed log.

@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"log/slog"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/signing"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/trust/issuerkeys"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/auth/issuerkeys"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // newGate recognizes callers and counts what they take, as the configuration says.

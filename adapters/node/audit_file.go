@@ -6,11 +6,11 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/peers"
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/monitor/telemetry"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
 )
 
 // startAuditFile adds the metrics of audit.db, offers its records to other nodes, and maintains it until ctx ends. A

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/audit/auditquery"
-	"github.com/omnirelay/leadership/internal/audit/storetrail"
+	"github.com/omnirelay/leadership/internal/monitor/telemetry"
+	"github.com/omnirelay/leadership/internal/storage/auditquery"
+	"github.com/omnirelay/leadership/internal/storage/storetrail"
 )
 
 // newAuditSource returns the stored audit trail for the API. It must be called once. With an external store, it also

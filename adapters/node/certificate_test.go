@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/node/nodecert"
+	"github.com/omnirelay/leadership/internal/auth/nodecert"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // lines are of a log that is read while it is written.

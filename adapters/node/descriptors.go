@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 const (

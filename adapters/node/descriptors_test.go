@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 func TestListenersLeaveFileDescriptorsForTheLog(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // This example runs a cluster of one node, and leads a scope through it. The program in examples/service has three.

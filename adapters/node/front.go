@@ -6,13 +6,13 @@ import (
 	"math"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/signing"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/audit/auditquery"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/server/api"
+	"github.com/omnirelay/leadership/internal/server/service"
+	"github.com/omnirelay/leadership/internal/storage/auditquery"
 )
 
 // front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on

@@ -3,9 +3,9 @@ package node
 import (
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/network/gossip"
 )
 
 // leaveWithin bounds the farewell of a node that ends.

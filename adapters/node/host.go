@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 func (n *Node) hostOptions(boot log.Boot) host.Options {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	corestore "github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	corestore "github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // answering is a store that answers everything.

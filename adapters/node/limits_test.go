@@ -3,9 +3,9 @@ package node
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // The worst case: 500 copies and their 500 replacements all reach the same node at the same moment.

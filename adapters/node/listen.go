@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 func (n *Node) listen() (err error) {

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/logqueue"
+	"github.com/omnirelay/leadership/internal/system/logqueue"
 )
 
 // flushWithin bounds how long a log that nobody reads may delay a shutdown.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // reportNamesEvery is how often a node logs slow and failed name lookups.

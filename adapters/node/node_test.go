@@ -24,10 +24,10 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 var (

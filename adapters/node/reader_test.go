@@ -13,8 +13,8 @@ import (
 
 	"github.com/omnirelay/leadership"
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 func TestAClusterFileForReading(t *testing.T) {

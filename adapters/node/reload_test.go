@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestARefusedReloadSetsAMetricUntilOneSucceeds(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/node"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

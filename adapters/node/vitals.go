@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/monitor/telemetry"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 const measureVitalsEvery = 10 * time.Second

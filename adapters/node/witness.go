@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/internal/member/witness"
 )
 
 // exitWatch says how the exit of the node's process is reported.

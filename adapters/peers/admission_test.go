@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // TestANodeGetsInBesideSilence: the listener between nodes, with all that strangers can

@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/base/resolve"
-	"github.com/omnirelay/leadership/internal/base/testseed"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/testseed"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 

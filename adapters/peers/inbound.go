@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )

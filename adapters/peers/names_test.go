@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/resolve/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/resolvetest"
 )
 
 func TestPeersConnectWhileTheNameServerIsSlowOrSilent(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/resolve"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // network connects the nodes of one test.

@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // openNode starts a node that knows of some others, admits whose name gives its id, and

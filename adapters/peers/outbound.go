@@ -15,11 +15,11 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/encoding/protodelim"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/quietconn"
+	"github.com/omnirelay/leadership/internal/network/quietconn"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )

@@ -18,10 +18,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/time/rate"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 

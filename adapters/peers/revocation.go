@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/anchor"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/network/anchor"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // checkCAEvery is how often an open connection is checked against the trusted CAs.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestARemovedCAEndsTheConnectionsOfItsNodes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // Neither the configuration nor the registry may hide the other's address, because either can be the stale one.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
-	"github.com/omnirelay/leadership/internal/legacy/format2"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/format2"
 )
 
 // auditPage is how many records Audit reads from a file at a time.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/legacy/format2"
+	"github.com/omnirelay/leadership/internal/storage/auditchain"
+	"github.com/omnirelay/leadership/internal/storage/format2"
 )
 
 // copyRecords is how many records are copied into audit.db between two writes of the state.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
 )
 
 // damage is the content of a file after one kind of damage at an offset.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 // jumpName is the file in which a node that stands still is asked for a jump. It lies

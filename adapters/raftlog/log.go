@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 // ErrClosed is what a log returns once Close was called.

@@ -15,7 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
 )
 
 func markOptions(dir string) Options {

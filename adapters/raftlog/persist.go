@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/legacy/format2"
+	"github.com/omnirelay/leadership/internal/storage/format2"
 )
 
 // Persist writes hard states and entries into the write-ahead log, or a mark into the state, with one sync.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/omnirelay/leadership/internal/base/testseed"
+	"github.com/omnirelay/leadership/internal/testkit/testseed"
 )
 
 // volume is an ext4 on a loop device that keeps no order between the data of a file and anything else.

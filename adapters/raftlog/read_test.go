@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
-	"github.com/omnirelay/leadership/internal/legacy/format2"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/format2"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
 )
 
 // A trail is read from any place, from audit.db and from the audit file of format 2.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
 )
 
 // A log in which nothing stands is taken over by a node with another name, once.

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
 )
 
 // What is written ahead counts for nothing until a batch says so, and what nothing came of

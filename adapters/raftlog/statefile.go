@@ -11,9 +11,9 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 const (

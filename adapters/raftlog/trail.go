@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/audit/auditchain"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/auditchain"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
 )
 
 // Trail returns the audit trail on disk, or nil if the registry is in an external store. It lags behind

@@ -11,9 +11,9 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/audit/auditdb"
-	"github.com/omnirelay/leadership/internal/legacy/format2"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/auditdb"
+	"github.com/omnirelay/leadership/internal/storage/format2"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
 )
 
 // format2Steps is how many steps of the story release 0.2 wrote into testdata/format2.

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protodelim"
 
-	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/logframe"
+	"github.com/omnirelay/leadership/internal/storage/logframe"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 // wal is the write-ahead log: raft's hard states and entries, one frame and one sync for each

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // These HTTP headers and gRPC metadata keys name the leadership that a call is meant for.

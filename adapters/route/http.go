@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/webproxy"
+	"github.com/omnirelay/leadership/internal/network/webproxy"
 )
 
 // maxKeptBody is the longest body, in bytes, that is copied so that it can be sent again.

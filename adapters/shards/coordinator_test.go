@@ -14,7 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/leadershiptest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/webproxy"
+	"github.com/omnirelay/leadership/internal/network/webproxy"
 )
 
 // maxReport is the size limit of a load report in bytes. It leaves room for [Max] shards.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // maxBroken is how often [Open] retries after a broken connection, which takes 15 to 30 s. An overloaded node closes

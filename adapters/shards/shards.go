@@ -23,7 +23,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/shardset"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
-	"github.com/omnirelay/leadership/internal/shardset"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 )
 
 // selectorLabels returns the labels by which a worker campaigns. They keep strays away from it, but would also exclude a

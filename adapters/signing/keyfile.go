@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
 // The private set is stored in a file that only its owner and group may read, and is changed by disk.Change.

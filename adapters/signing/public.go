@@ -10,9 +10,9 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/omnirelay/leadership/adapters/watched"
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/internal/trust/jwks"
+	"github.com/omnirelay/leadership/internal/auth/jwks"
+	"github.com/omnirelay/leadership/internal/network/watched"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 // Source says where public keys are published: in a file or at an HTTPS URL. Every node serves its keys at

@@ -3,7 +3,7 @@ package signing
 import (
 	"fmt"
 
-	"github.com/omnirelay/leadership/internal/base/printable"
+	"github.com/omnirelay/leadership/internal/text/printable"
 )
 
 // Reason says why a token was refused. The set of reasons is fixed, so a Reason can label a metric.

@@ -10,7 +10,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/json"
 
-	"github.com/omnirelay/leadership/adapters/watched"
+	"github.com/omnirelay/leadership/internal/network/watched"
 )
 
 // These are the default and the limits of a token's lifetime. A leader requests a new token after half of it.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/watched"
+	"github.com/omnirelay/leadership/internal/network/watched"
 )
 
 // endpoint publishes a site's keys over HTTPS.

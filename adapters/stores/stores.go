@@ -29,8 +29,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/resolve"
 )
 
 const (

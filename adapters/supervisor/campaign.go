@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
+	"github.com/omnirelay/leadership/internal/member/jobcall"
 )
 
 // errCompleted ends a campaign whose key has already been completed.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // effectEnv makes this program the command: it writes the time to a file without a pause.

@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // withstand keeps a helper alive when a signal is sent to all processes of a service, as systemd does. The signals

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // finishingEnv makes this program an init that ends all before its own timer goes off.

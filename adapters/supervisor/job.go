@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/internal/base/jobcall"
-	"github.com/omnirelay/leadership/internal/base/runenv"
+	"github.com/omnirelay/leadership/internal/member/jobcall"
+	"github.com/omnirelay/leadership/internal/system/clock"
+	"github.com/omnirelay/leadership/internal/system/runenv"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // Elsewhere than on Linux one helper stands between the supervisor and the command:

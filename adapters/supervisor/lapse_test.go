@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/leadershiptest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -1,6 +1,6 @@
 package supervisor
 
-import "github.com/omnirelay/leadership/internal/base/runenv"
+import "github.com/omnirelay/leadership/internal/system/runenv"
 
 // on returns a copy of the job that runs its command on a simulated machine.
 func (j Job) on(m runenv.Machine) *Job {

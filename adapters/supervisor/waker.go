@@ -3,8 +3,8 @@ package supervisor
 import (
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/internal/base/alarm"
+	"github.com/omnirelay/leadership/internal/system/alarm"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // look is the longest time between two readings of the clock, where no timer counts the time that the machine is suspended.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/internal/base/alarm"
+	"github.com/omnirelay/leadership/internal/system/alarm"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 type setAlarm struct {

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/internal/member/witness"
 )
 
 // Witness ends a job's session if the supervisor is killed. It does so only after the command and all its descendants

@@ -2,7 +2,7 @@
 
 package supervisor
 
-import "github.com/omnirelay/leadership/internal/witness"
+import "github.com/omnirelay/leadership/internal/member/witness"
 
 // proveByExit tells the witness that the exit of this process, the first of a PID namespace, proves that the command
 // and its descendants are dead.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/auth/access"
 )
 
 // rule describes one key. "[]" in a key stands for the items of a list.

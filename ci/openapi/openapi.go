@@ -1,5 +1,5 @@
 // Openapi makes docs/openapi.json: what buf generated from each schema, joined, brought
-// in line with the JSON that adapters/api really speaks, and joined with what is
+// in line with the JSON that internal/server/api really speaks, and joined with what is
 // served beside the operations, which handwritten.json describes.
 //
 // usage: openapi IMAGE DIR, with the schemas as buf builds them and DIR/*.openapi.json as
@@ -207,7 +207,7 @@ func fieldOf(m protoreflect.MessageDescriptor, name string) protoreflect.FieldDe
 	return m.Fields().ByTextName(name)
 }
 
-// exact corrects what Proto JSON writes otherwise than adapters/api does.
+// exact corrects what Proto JSON writes otherwise than internal/server/api does.
 func exact(schema object, field protoreflect.FieldDescriptor) {
 	if field.IsList() {
 		if items, ok := schema["items"].(object); ok {

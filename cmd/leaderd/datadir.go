@@ -7,9 +7,9 @@ import (
 	"os"
 	"os/user"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/internal/text/shellword"
 )
 
 // changeData runs a command that writes to the data directories of stopped nodes. If root runs it, the directories'

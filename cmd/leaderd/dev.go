@@ -3,10 +3,10 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/base/lifeline"
-	"github.com/omnirelay/leadership/internal/tool/devcluster"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/cmd/leaderd/internal/devcluster"
+	"github.com/omnirelay/leadership/internal/system/lifeline"
 )
 
 func newDevCommand() *cobra.Command {

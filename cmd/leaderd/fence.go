@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/tool/backup"
+	"github.com/omnirelay/leadership/cmd/leaderd/internal/backup"
 )
 
 func newFenceCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/legacy/format1"
+	"github.com/omnirelay/leadership/cmd/leaderd/internal/format1"
 )
 
 func newImportCommand() *cobra.Command {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
 )
 
 // newPostgresCommand prints the SQL that a database administrator runs where leaderd

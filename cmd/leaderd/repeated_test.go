@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/repeated/repeatedtest"
+	"github.com/omnirelay/leadership/cmd/internal/repeated/repeatedtest"
 )
 
 func TestNoRepeatedFlagLosesAValueInSilence(t *testing.T) { repeatedtest.KeepOrWarn(t, newCommand()) }

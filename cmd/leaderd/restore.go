@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/tool/backup"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
+	"github.com/omnirelay/leadership/cmd/leaderd/internal/backup"
 )
 
 func newRestoreCommand() *cobra.Command {

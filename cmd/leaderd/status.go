@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/tool/backup"
+	"github.com/omnirelay/leadership/cmd/leaderd/internal/backup"
 )
 
 // newStatusCommand shows a cluster that does not answer any more.

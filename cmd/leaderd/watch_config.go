@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 const (

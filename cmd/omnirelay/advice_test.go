@@ -20,14 +20,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/internal/base/shellword"
-	"github.com/omnirelay/leadership/internal/base/shellword/shelltest"
-	_ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/testkit/shelltest"
+	_ "github.com/omnirelay/leadership/internal/testkit/testseed/rapidseed"
+	"github.com/omnirelay/leadership/internal/text/shellword"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

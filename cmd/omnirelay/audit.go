@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/audit/auditquery"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/storage/auditquery"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

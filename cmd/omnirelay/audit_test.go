@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/testkit/apitest"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

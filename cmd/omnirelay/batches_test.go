@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/testseed"
+	"github.com/omnirelay/leadership/internal/testkit/testseed"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/tool/kubecerts"
-	"github.com/omnirelay/leadership/internal/tool/provision"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/kubecerts"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/provision"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // newCertCommand returns omnirelay cert, for operators who have no CA of their own.

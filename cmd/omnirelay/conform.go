@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/tool/conform"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/conform"
 )
 
 func newConformCommand() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/tool/conform"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/conform"
 )
 
 func TestConformNamesTheBrokenRules(t *testing.T) {

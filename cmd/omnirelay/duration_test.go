@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/duration/durationtest"
+	"github.com/omnirelay/leadership/cmd/internal/duration/durationtest"
 )
 
 func TestEveryDurationFlagTakesDays(t *testing.T) { durationtest.TakeDays(t, newCommand()) }

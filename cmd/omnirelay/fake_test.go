@@ -31,10 +31,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/omnirelay/leadership/adapters/terminal/terminaltest"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/cmd/internal/terminal/terminaltest"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

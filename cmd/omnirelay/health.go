@@ -16,8 +16,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -6,14 +6,14 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/internal/base/secret"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
+	"github.com/omnirelay/leadership/internal/text/secret"
+	"github.com/omnirelay/leadership/internal/text/shellword"
 )
 
 // hint is a command of ours that can be pasted where this one was typed. A name that is not the value of a flag must
 // come from shellword.Name.
-func hint(args ...string) string { return commandline.Hint(args...) }
+func hint(args ...string) string { return shellword.Hint(args...) }
 
 // hint is like the function [hint], for the same registry.
 func (a *asker) hint(args ...string) string { return hint(slices.Concat(args, a.givenFlags())...) }

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 func TestTheFlagsOfARegistryWorkInAnotherShellAndHoldNoPassword(t *testing.T) {

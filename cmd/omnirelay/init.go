@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/tool/provision"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/provision"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 func newInitCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

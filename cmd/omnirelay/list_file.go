@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 // maxListFile is the size limit of --file in bytes. It holds the longest id of each scope that a registry can have.

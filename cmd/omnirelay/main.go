@@ -14,15 +14,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
-	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/base/ownargs"
-	"github.com/omnirelay/leadership/internal/direct/anystore"
-	"github.com/omnirelay/leadership/internal/direct/child"
-	"github.com/omnirelay/leadership/internal/tool/conform"
-	"github.com/omnirelay/leadership/internal/tool/manpages"
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/cmd/internal/anystore"
+	"github.com/omnirelay/leadership/cmd/internal/child"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/cmd/internal/manpages"
+	"github.com/omnirelay/leadership/cmd/internal/ownargs"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/conform"
+	"github.com/omnirelay/leadership/internal/member/witness"
 )
 
 // Exit codes of every command.

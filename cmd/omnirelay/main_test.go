@@ -20,14 +20,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/server/api"
+	"github.com/omnirelay/leadership/internal/server/service"
+	"github.com/omnirelay/leadership/internal/testkit/apitest"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/internal/text/shellword"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

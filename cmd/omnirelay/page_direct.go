@@ -3,11 +3,11 @@ package main
 import (
 	"net/http"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/service"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/monitor/telemetry"
+	"github.com/omnirelay/leadership/internal/server/api"
+	"github.com/omnirelay/leadership/internal/server/service"
 )
 
 // handlerOf serves the HTTP API, the live page and the metrics of a copy. Every request gets the role of an operator.

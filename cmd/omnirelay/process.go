@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/base/stderr"
+	"github.com/omnirelay/leadership/internal/system/stderr"
 )
 
 // Annotations of a command that change how its process behaves.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/stderr/stderrtest"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/stderrtest"
 )
 
 func TestExitCodesDoNotDependOnTheReaderOfStandardError(t *testing.T) {

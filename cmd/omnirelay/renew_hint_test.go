@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/tool/provision"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/provision"
 )
 
 func TestTheRenewalHintNamesTheFileThatExists(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/trust/renewal"
+	"github.com/omnirelay/leadership/internal/network/renewal"
 )
 
 // Any command may run for longer than its certificate lasts, so all lasting connections to nodes come from this file.

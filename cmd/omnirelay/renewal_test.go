@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 func TestNewConnectionsUseRenewedCertificates(t *testing.T) {

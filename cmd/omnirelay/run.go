@@ -16,12 +16,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
-	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/meshrun"
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/internal/member/witness"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // exitCode is an error that settles the exit code. Without a cause nothing is printed.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 )
 
 // maxHeldNotes is how many of the latest messages --quiet keeps for the case that the run fails.

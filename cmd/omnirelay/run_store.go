@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/adapters/direct"
 )
 
 // standInStore makes this process a copy in direct mode.

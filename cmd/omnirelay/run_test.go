@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 )
 
 // With default settings, no failure of a mesh run may count as a breach of the SLA.

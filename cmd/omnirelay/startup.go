@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
 )
 
 // postponeCollection lets the heap grow to 16 MB during the first second, in which most starts end.

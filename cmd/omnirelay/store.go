@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/anystore"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/cmd/internal/anystore"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/health"
-	"github.com/omnirelay/leadership/internal/tool/provision"
-	"github.com/omnirelay/leadership/internal/tool/support"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/provision"
+	"github.com/omnirelay/leadership/cmd/omnirelay/internal/support"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 // maxCPUProfile is the longest profile that nodes record.

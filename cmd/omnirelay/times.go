@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/omnirelay/leadership/internal/base/duration"
-	"github.com/omnirelay/leadership/internal/base/lazy"
+	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 
 // timeHelp describes the value of every flag that takes a time.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/omnirelay/leadership/adapters/watched"
+	"github.com/omnirelay/leadership/internal/network/watched"
 )
 
 // tokenFile sends a file's current bearer token with every call.

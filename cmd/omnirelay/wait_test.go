@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/system/backoff"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/direct/anystore"
-	"github.com/omnirelay/leadership/internal/tool/systemd"
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/cmd/internal/anystore"
+	"github.com/omnirelay/leadership/cmd/internal/systemd"
+	"github.com/omnirelay/leadership/internal/member/witness"
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // witnessCommand is `omnirelay witness`.

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/internal/base/lazy"
+	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 
 // yamlOf converts JSON to a YAML document, and keeps the order of keys. It does not use the YAML parser, which refuses

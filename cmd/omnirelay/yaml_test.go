@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/base/buildinfo"
-	"github.com/omnirelay/leadership/internal/base/duration"
-	"github.com/omnirelay/leadership/internal/base/repeated"
-	"github.com/omnirelay/leadership/internal/base/switches"
-	"github.com/omnirelay/leadership/internal/tool/manpages"
+	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/cmd/internal/manpages"
+	"github.com/omnirelay/leadership/cmd/internal/repeated"
+	"github.com/omnirelay/leadership/cmd/internal/switches"
+	"github.com/omnirelay/leadership/internal/system/buildinfo"
 )
 
 // Exit codes, as users and scripts rely on them.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/cmd/simrun/internal/minimize"
-	"github.com/omnirelay/leadership/internal/base/shellword"
+	"github.com/omnirelay/leadership/internal/text/shellword"
 	"github.com/omnirelay/leadership/sim"
 	"github.com/omnirelay/leadership/sim/check"
 )

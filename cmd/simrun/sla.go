@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/sim"
 )
 

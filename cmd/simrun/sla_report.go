@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/cmd/simrun/internal/chart"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim"

@@ -6,7 +6,7 @@ package acceptance_test
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

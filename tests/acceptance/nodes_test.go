@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/system/disk"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

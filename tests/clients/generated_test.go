@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 const description = "../../docs/openapi.json"

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // nginxConfig has buffers that no stream of the test can fill, and compresses everything.

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/system/backoff"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // Each program does what DO says, and prints a dot for each success.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // Each program holds the lock "lock" and runs the job "removed" inside the job "kept", which then works for longer than its lease.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/internal/trust/certname"
+	"github.com/omnirelay/leadership/internal/auth/certname"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 func TestSubjectsAreSpeltAsOpenSSLPrintsThem(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/faultproxy"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/faultproxy"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // languages maps each interpreter to the program that drives its package.

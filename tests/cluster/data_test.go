@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestBadDataIsRefused gives a node data that is beyond repair or not its own: it refuses

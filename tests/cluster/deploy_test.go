@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // The files of deploy/ make a cluster as docs/operate/deploy.md says, for each way to run them. Only names and paths are of this machine.

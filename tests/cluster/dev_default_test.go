@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestDevRemovesItsDefaultFile: leaderd dev replaces the default cluster file of a killed one, and removes its own.

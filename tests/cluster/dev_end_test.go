@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/lifeline"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/system/lifeline"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // Linux also kills the nodes of a dead parent by a signal, so this test closes only the pipe.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestDevOnEveryStore: leaderd dev starts a server for its registry, whose data it finds

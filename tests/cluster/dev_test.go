@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestDevClusterTellsTheSameEverywhere: three processes of leaderd dev elect

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

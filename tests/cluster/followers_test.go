@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/testcluster"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // A node reports a certificate that is due for as long as any call uses it, so one follower that keeps it fails this test.

@@ -18,8 +18,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 const rulesFile = "docs/observability/prometheus/rules.yml"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // With each of Docker's builders, the image runs a node on a new volume, under the restrictions of deploy/compose.yaml.

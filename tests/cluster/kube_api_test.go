@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // kubeAPI is a real kube-apiserver on loopback, with the real controllers for StatefulSets, disruption budgets and volume claims.

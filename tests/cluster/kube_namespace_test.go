@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // kubeDeployment is a Kubernetes namespace, and a directory in which the manual's commands run against it.

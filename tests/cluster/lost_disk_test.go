@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestAVoterWithoutItsDiskIsReplaced takes the data directory of a node away while the one

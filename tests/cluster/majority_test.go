@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/system/clock"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestLostMajority kills two of three nodes: after the TTL the third believes

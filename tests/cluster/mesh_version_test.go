@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestNodesOutsideTheMeshVersionsAreMadeIneligible(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // exitRemoved is the exit code of a node that was removed, as docs/runbooks says.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // startNotifying starts a command as systemd starts a unit with Type=notify. The function that it returns waits for

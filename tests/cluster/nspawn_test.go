@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // machine is a container that runs a real systemd. It has this machine's /usr, read-only, and an almost empty /etc and

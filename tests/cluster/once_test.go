@@ -11,7 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership"
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // The root package finds its cluster through the environment, so this test cannot run in parallel with others.

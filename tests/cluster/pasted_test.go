@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestPagesWorkWhenPasted runs the programs of the manual, exactly as they are printed, on the cluster of `make run`.

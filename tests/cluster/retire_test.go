@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // The short ids exceed the number of scopes in one request, and the long ones its size.

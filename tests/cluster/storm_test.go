@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/testseed"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/testseed"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // killEvery is the pause between two kills of the storm.

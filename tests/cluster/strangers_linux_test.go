@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/loopbacktest"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/loopbacktest"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // silent keeps connections open that say nothing: one that is closed is opened anew. They

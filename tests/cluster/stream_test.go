@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/testseed"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/testseed"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestStreamsMissNothing follows the stream as browsers do, by HTTP/2 and HTTP/1.1,

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // supportBundle runs omnirelay support-bundle, and returns the files of the archive with its profiles decompressed.

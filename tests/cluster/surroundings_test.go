@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // fullPipe returns a pipe on which every further write blocks.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestTheMetricCountsTheSilenceOfKilledLeaders kills the registrar, which leads, and then

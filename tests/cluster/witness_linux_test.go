@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // neverExpires is a lease that outlasts every test, so that only a witness can end a session.

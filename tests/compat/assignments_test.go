@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // placement is the part of [contents] that needs [release.hasPlacement].

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
 )
 
 // TestReleasedSDK runs members that were compiled with the last release's SDK against today's node.

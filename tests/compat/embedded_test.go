@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestEmbeddedNodesUpgrade replaces the three processes of a program that calls node.Start, one at a time, with the

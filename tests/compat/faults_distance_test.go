@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // firstFarSeed begins the seeds whose registry is far away. 16 in a row combine each round trip with each registry.

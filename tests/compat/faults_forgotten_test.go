@@ -3,8 +3,8 @@
 package compat_test
 
 import (
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // firstForgottenSeed begins the seeds in which a firewall forgets connections. Six in a row cover each registry, and then

@@ -5,8 +5,8 @@ package compat_test
 import (
 	"fmt"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // firstHoldersSeed begins the seeds in which nothing fails, but functions are slow. Four in a row cover each registry.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // stuckAfter is how long a trial waits while nothing happens. It exceeds every wait that the judge allows.

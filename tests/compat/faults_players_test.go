@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // An order asks a player for one call. Durations are in seconds, and a zero turns an option off.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/tests/internal/harness"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // A group is a cgroup without limits. The kernel counts how long its processes wait for a CPU, a disk or memory.

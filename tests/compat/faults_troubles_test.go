@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/compat/judge"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
 // A trouble is a script of TestFaults. It asserts nothing: the judge applies the same rules to all of them.

@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/adapters/localcluster"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/system/disk"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // These files are in the fixtures, beside the data directories.

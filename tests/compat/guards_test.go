@@ -15,8 +15,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/fence/redisfence"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // guardMarks are the high-water marks that testdata/guards has stored in each of its places.

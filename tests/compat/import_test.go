@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func (c *cluster) importNode(n *harness.Node, args ...string) (string, error) {

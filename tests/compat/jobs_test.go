@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
 )
 
 const (

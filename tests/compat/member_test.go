@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 const (

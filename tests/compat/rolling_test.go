@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestRollingUpgrade runs on raft, and on PostgreSQL because that store also has a schema to migrate.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // TestWhatNodesServe compares running nodes: their metrics, their routes and the fields of their JSON answers.

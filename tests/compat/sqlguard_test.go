@@ -15,8 +15,8 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // guardedDump is the file of [mainFixture] that holds a database with the release's SQL guard and [guardedTables].

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestWitnessProtocol kills a leader of each language. Its TTL is longer than the test may take, so only a witness can

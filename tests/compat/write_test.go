@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 var writeFixtures = flag.Bool("write-fixtures", false, "write the missing fixtures of the last release")

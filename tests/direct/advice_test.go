@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // commandLog keeps the latest line that suggests a command.

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // database is a store in memory, used in virtual time. It sends no notifications.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/inprocess"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/server/inprocess"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

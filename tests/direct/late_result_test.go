@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 func TestAResultIsDeliveredAfterItsCallHasGivenUp(t *testing.T) {

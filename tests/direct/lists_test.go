@@ -13,15 +13,15 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/monitor/telemetry"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

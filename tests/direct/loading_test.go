@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 // openSlowly starts omnirelay run with a short timeout. load stands for the CPU time that the first fetch's data needs.

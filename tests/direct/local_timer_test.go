@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 // localClock is the clock of a host in a time zone.

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 // The copies recover from lost writes without an operator, so only the page can tell that jobs may run again.

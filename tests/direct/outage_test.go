@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // fleet is a store that can be away and restart, with copies that can be cut off from it.

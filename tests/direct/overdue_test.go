@@ -11,12 +11,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/internal/member/witness"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/adapters/direct"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 // datedClock is the clock of a host whose date is wrong.

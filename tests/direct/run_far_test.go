@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/supervisor"
-	"github.com/omnirelay/leadership/internal/base/runenv"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
+	"github.com/omnirelay/leadership/internal/system/runenv"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 const far = 300 * time.Millisecond

@@ -7,7 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 // leaveRequest stores the longest request for a turn, as a far copy does that then dies.

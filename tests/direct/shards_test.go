@@ -8,8 +8,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/system/backoff"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 func TestShardsOutlastAColdStartAnOutageAndADeployment(t *testing.T) {

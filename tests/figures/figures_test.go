@@ -15,7 +15,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
 	"github.com/omnirelay/leadership/adapters/stores/s3"
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // BenchmarkLogs is run by bench/figures stores. The figures of one run may be compared with

@@ -5,7 +5,7 @@ package figures
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // serveGo is the Go application. With hidden, middleware keeps the connection's deadlines from the guard.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // These are the ends of a request's header, with its body.

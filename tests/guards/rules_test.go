@@ -30,7 +30,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 type rule struct {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // site is a cluster whose electors share one credential, as the replicas of a Deployment do.

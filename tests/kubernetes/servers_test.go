@@ -23,8 +23,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // apiServer is a server of the Lease API on loopback, with a credential that may write all Leases.

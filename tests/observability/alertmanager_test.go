@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
-	"github.com/omnirelay/leadership/tests/observability/alertmanager"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/tests/internal/alertmanager"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // A real Alertmanager with the shipped configuration gets the alerts of several clusters, and forms one group for each outage.

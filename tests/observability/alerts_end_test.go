@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 // writtenFaults has a series for each alert, without its prefix. Each is 1 during the fault, and absent otherwise.

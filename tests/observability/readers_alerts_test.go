@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/page"
-	"github.com/omnirelay/leadership/internal/health"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/server/page"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // A reading is what one reader says at one time.

@@ -19,9 +19,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // s3Admin is the owner of a bucket in MinIO.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func awaitMatch(t *testing.T, pattern string, read func() string) {

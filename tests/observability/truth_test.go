@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/health"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

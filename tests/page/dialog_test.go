@@ -5,7 +5,7 @@ package page_test
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // A click must reach the dialog's button, even right after the dialog has opened.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/direct/redisdirect"
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestGlobalControlIsListedFirst(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
 
-	"github.com/omnirelay/leadership/internal/base/faultproxy"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/faultproxy"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // throttling holds the page's timers back for as long as its tab is hidden. Chromium does that for a minute at a time, but not

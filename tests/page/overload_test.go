@@ -5,7 +5,7 @@ package page_test
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // The page's own polls of the verdict measure the time.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // No event says that a shard has been opened, so the page must find that out by itself.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 // These situations update the manual's Deployment. Without Prepare, one worker's share may be down. With it, a sample may still

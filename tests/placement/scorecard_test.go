@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 var tracing = flag.Bool("calls", false, "print each start and exit of a worker, and each call of Prepare, Gained and Lost")

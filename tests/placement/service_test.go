@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 	"github.com/omnirelay/leadership/leadershiptest"
 )
 

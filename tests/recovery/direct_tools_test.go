@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/internal/base/buildinfo"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/system/buildinfo"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestStatusReportsAStoreThatAcceptsNoWrites(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/adapters/localcluster"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/localcluster"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // stopWithin is more than a node takes to hand over.

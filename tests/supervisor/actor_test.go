@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // This test binary is also the command that is supervised: it writes a line to a log that

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // loss is a way to lose leadership, or to keep the supervisor from noticing.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 const inside = "SUPERVISOR_TEST_NAMESPACE"

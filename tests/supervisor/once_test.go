@@ -15,7 +15,7 @@ import (
 	"time"
 
 	ports "github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // steady is a TTL that a busy machine does not use up.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/stderr/stderrtest"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/internal/testkit/stderrtest"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // printIgnored prints the mask of the ignored signals up to 16. The test may inherit others, which the C library reserves.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestStopWithinBoundsAHandover(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // TestAKilledSupervisorIsReplacedOnceItsCommandIsDead uses a lease that outlasts the test. The ledger fails the test if

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/meshrun"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // clusterBackend connects every process to three nodes.

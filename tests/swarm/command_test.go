@@ -12,9 +12,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
-	"github.com/omnirelay/leadership/internal/base/runenv"
-	"github.com/omnirelay/leadership/internal/meshrun"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
+	"github.com/omnirelay/leadership/internal/system/runenv"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // The exit codes of a simulated command.

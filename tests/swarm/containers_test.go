@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/meshrun"
 )
 
 // startsWithin is how long a start may take to run a job whose lease is over.

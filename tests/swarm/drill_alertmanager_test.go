@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/omnirelay/leadership/tests/observability/alertmanager"
+	"github.com/omnirelay/leadership/tests/internal/alertmanager"
 )
 
 // A host with many services dies, workers die within 30 s, and a service dies later. A real Alertmanager gets the alerts of each

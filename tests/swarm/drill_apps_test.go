@@ -15,7 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/internal/shardset"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 	"github.com/omnirelay/leadership/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 const cronPeriod = time.Minute

@@ -16,7 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 // This file predicts Alertmanager's pages in virtual time. TestAlertmanagerSendsThePagesOfDrills compares that with the real one.

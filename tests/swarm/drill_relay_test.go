@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 // A nodeTrouble is a warning or worse that one node finds in its own status.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/trust/issuerkeys"
-	"github.com/omnirelay/leadership/internal/trust/issuertest"
+	"github.com/omnirelay/leadership/internal/auth/issuerkeys"
+	"github.com/omnirelay/leadership/internal/testkit/issuertest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

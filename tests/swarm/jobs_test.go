@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/internal/system/backoff"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
 
 const (

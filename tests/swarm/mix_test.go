@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 )
 
 // A feature is something that a seed may draw.

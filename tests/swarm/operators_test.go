@@ -14,7 +14,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // A stage says which code of a shard's owner may run.

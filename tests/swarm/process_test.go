@@ -11,10 +11,10 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/meshrun"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
+	"github.com/omnirelay/leadership/internal/system/backoff"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // A proc is one process on a machine of its own.

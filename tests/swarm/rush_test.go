@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 )
 
 func drawRush(r *rand.Rand) mix {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/shards"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 const (

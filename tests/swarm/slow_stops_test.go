@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
-	"github.com/omnirelay/leadership/internal/meshrun"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
 )
 
 // storeBackend makes every process a copy in direct mode.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

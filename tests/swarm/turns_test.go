@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
 	"github.com/omnirelay/leadership/core/runqueue"
-	"github.com/omnirelay/leadership/internal/meshrun"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 var (

@@ -1,6 +1,6 @@
 //go:build setup
 
-// Package transport_test holds the clients of adapters/transport against a network
+// Package transport_test holds the clients of internal/network/transport against a network
 // that drops packets. It runs in a network namespace of its own, which ends with the
 // process: nothing of the machine's network is touched, and root is not needed where
 // users may make namespaces.
@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 const inside = "TRANSPORT_TEST_NAMESPACE"

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/base/poll"
-	"github.com/omnirelay/leadership/internal/meshrun"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/cmd/omnirelay/meshrun"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 // leader is a member that logs to a file, where its work writes "working" and "stopped".

@@ -13,11 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/signing"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

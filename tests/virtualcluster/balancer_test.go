@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/faultproxy"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/faultproxy"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 const balancerAddress = "balancer:7412"

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/health"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // The client is closed at each step of its start, also while the request to open its session is on its way.

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/memstore"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestShardsAndDeclaredScopesAreLedAgainAfterTheStoreCameBackEmpty(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/health"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/internal/base/virtual"
-	"github.com/omnirelay/leadership/internal/base/wallclock"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/system/wallclock"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
 func TestOnlyATimerThatFiresOncePerPeriodIsRefusedWhenTheClocksGoForward(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // The member of a node knows that its lease ended while the machine was suspended: at once when

@@ -13,7 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/testcluster"
+	"github.com/omnirelay/leadership/internal/testkit/testcluster"
 )
 
 // These tests give three nodes a setting that safety depends on, and fail if the nodes ignore it.

@@ -19,7 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -6,8 +6,8 @@ import (
 	"context"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores/etcd"
-	"github.com/omnirelay/leadership/internal/direct"
 )
 
 // Open connects to a URL such as etcd://a,b,c, and returns the SDK's client. It treats ctx and o as

@@ -21,11 +21,11 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
-	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 // Open connects to the database, creates the schema if it is missing, and returns the SDK's client. The schema is

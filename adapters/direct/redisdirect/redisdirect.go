@@ -6,8 +6,8 @@ import (
 	"context"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
-	"github.com/omnirelay/leadership/internal/direct"
 )
 
 // Open connects to a URL such as redis://elections/0, and returns the SDK's client. It treats ctx and o as

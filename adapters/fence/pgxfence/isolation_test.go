@@ -11,8 +11,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence/pgxfence"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func database(t *testing.T, migration string) *pgx.Conn {

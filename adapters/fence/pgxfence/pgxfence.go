@@ -9,7 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
-	"github.com/omnirelay/leadership/internal/sqlguard/pgsql"
+	"github.com/omnirelay/leadership/internal/storage/sqlguard/pgsql"
 )
 
 // Admit checks the fencing token n of the scope's leader in a transaction that you manage. It behaves like

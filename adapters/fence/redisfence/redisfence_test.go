@@ -17,8 +17,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/fence/redisfence"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestMain(m *testing.M) {

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // server is what all tests share; each has a database of its own.

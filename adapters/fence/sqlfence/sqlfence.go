@@ -21,8 +21,8 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/internal/sqlguard"
-	"github.com/omnirelay/leadership/internal/sqlguard/pgsql"
+	"github.com/omnirelay/leadership/internal/storage/sqlguard"
+	"github.com/omnirelay/leadership/internal/storage/sqlguard/pgsql"
 )
 
 //go:embed schema.sql

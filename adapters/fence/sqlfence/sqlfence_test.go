@@ -14,7 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // admitted runs one admitted transaction and commits it.

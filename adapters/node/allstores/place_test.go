@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // bootstrap opens the store as a node of a cluster does, and writes the first entry of its log.

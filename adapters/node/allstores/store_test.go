@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/adapters/transport"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // files are what an operator hands out: an authority, a server's pair and a client's.

@@ -31,9 +31,9 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/base/resolve"
-	"github.com/omnirelay/leadership/internal/spare"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/network/spare"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // callWithin is what core gives a call by default.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/omnirelay/leadership/adapters/logtest"
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // TestConformance holds the store to the contract, on servers of both versions.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/backoff"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // noticeCell is written by each change that asks for a notification. No look includes it.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // After a lost connection, one renewal finds its way past a silent member.

@@ -24,9 +24,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/spare"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/spare"
+	"github.com/omnirelay/leadership/internal/storage/oldlayout"
 )
 
 // Options say where the log lies and how it is reached. adapters/config checks them.

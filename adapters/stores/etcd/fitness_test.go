@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestUnfitVersions(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/internal/base/resolve/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestConnectsWhileTheNameServerIsSilent(t *testing.T) {

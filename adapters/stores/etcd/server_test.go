@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/logtest"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // The contract of core/store, on a real server.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/lazy"
+	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 
 // A warning during a call means that the commit may be less than was asked for:

@@ -13,8 +13,8 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 // schemaParameter is the parameter of a URL that names the schema in direct mode.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 func TestDirectPublishesWithTheChangeAndOutlastsABrokenAuditTable(t *testing.T) {

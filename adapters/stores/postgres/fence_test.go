@@ -12,9 +12,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // fenced starts a server with a log that has a registrar and a guarded table of an application.
@@ -69,7 +69,7 @@ func TestAnAdmissionDoesNotLeakThroughAPooler(t *testing.T) {
 	rejected(t, former, postgres.CodeNoFence, "without a fence", update, "a", 8)
 }
 
-// The suite in internal/sqlguard covers the rest of the guard. In the store, the fence of a leader that never
+// The suite in internal/storage/sqlguard covers the rest of the guard. In the store, the fence of a leader that never
 // wrote counts as soon as it is published, also after the scope was vacated and retired.
 func TestTheGuardKnowsPublishedFences(t *testing.T) {
 	_, s, app := fenced(t)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // unfit reports that trying again cannot help, as a caller asks it.

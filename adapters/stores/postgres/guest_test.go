@@ -17,8 +17,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/direct/pgdirect"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // visit opens and closes a copy's log. It returns the error, followed by what was logged.

@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/sqlguard"
+	"github.com/omnirelay/leadership/internal/storage/oldlayout"
+	"github.com/omnirelay/leadership/internal/storage/sqlguard"
 )
 
 //go:embed migrations/*.sql

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/internal/base/resolve/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/resolvetest"
 )
 
 func TestConnectsWhileTheNameServerIsSilent(t *testing.T) {

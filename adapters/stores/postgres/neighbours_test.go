@@ -10,7 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // A backend that waits for its synchronous standby outlives its client, so only a fixed number may wait.

@@ -18,9 +18,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // pooler runs pgbouncer in transaction mode before a server, on a Unix socket, with

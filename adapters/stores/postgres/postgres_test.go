@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 func TestServerOutOfReach(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // as is a server's URL for another user.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 const cluster = "one"

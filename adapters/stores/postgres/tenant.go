@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 const (

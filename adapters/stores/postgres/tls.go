@@ -14,9 +14,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/internal/base/publicroots"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/network/publicroots"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
+	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
 var tlsVersions = map[string]uint16{"": 0, "tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 // notForServer lists the parameters that pgx would send to the server, which would refuse them. All others are sent, so

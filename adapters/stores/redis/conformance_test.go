@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/omnirelay/leadership/adapters/logtest"
-	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestConformance(t *testing.T) { logtest.Store(t, factory()) }

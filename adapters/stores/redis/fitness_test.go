@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
 // mustRefuse opens a store that must be found unfit for the reason given.

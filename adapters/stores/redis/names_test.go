@@ -6,7 +6,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/resolve/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/resolvetest"
 )
 
 func TestConnectsWhileTheNameServerIsSilent(t *testing.T) {

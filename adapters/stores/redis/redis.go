@@ -26,10 +26,10 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/overtime"
-	"github.com/omnirelay/leadership/internal/base/resolve"
-	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
-	"github.com/omnirelay/leadership/internal/spare"
+	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/network/spare"
+	"github.com/omnirelay/leadership/internal/storage/oldlayout"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
 // tuning lists parameters of redis-py, go-redis, ioredis and Lettuce that concern only the application's own client.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/logtest"
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 // between is what may stand before the storage.

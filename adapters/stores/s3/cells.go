@@ -14,7 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/system/backoff"
 )
 
 // The storage may refuse a write whose condition holds while another write is in progress. maxRefusals bounds the

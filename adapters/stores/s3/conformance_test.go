@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/logtest"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/testkit/storeserver"
 )
 
 func TestConformance(t *testing.T) { logtest.Store(t, factory()) }

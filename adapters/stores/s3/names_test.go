@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/omnirelay/leadership/internal/base/resolve/resolvetest"
+	"github.com/omnirelay/leadership/internal/testkit/resolvetest"
 )
 
 // The names of this test must not be sent to a proxy. net/http reads the setting once, so t.Setenv would be too late.

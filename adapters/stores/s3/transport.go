@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/network/resolve"
 )
 
 const (

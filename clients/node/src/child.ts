@@ -1,4 +1,4 @@
-// The child process of direct mode, and the private channel to it (internal/direct/child).
+// The child process of direct mode, and the private channel to it (cmd/internal/child).
 import { spawn } from 'node:child_process'
 import { connect, type ClientHttp2Session, type OutgoingHttpHeaders } from 'node:http2'
 import type { Socket } from 'node:net'

@@ -1,5 +1,5 @@
 // How long a call may outlast its timeout to finish its first try, a take that it has sent, or its release. It may do so only
-// while the registry keeps answering (internal/base/overtime).
+// while the registry keeps answering (internal/network/overtime).
 import type { Signal } from './latch.js'
 import { now, roughlyNow, sleep } from './time.js'
 

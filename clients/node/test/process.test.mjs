@@ -22,7 +22,7 @@ export default function () {
     const require = createRequire(import.meta.url), { version, dependencies } = require('@omnirelay/leadership/package.json')
     assert.deepEqual(Object.keys(require('@omnirelay/leadership')).sort(), Object.keys(leadership))
     assert.equal(dependencies, undefined)
-    assert.ok(readFileSync(join(process.env.CHECKOUT, 'internal/base/buildinfo/buildinfo.go'), 'utf8').includes(`Number = "${version}"`))
+    assert.ok(readFileSync(join(process.env.CHECKOUT, 'internal/system/buildinfo/buildinfo.go'), 'utf8').includes(`Number = "${version}"`))
     assert.doesNotMatch(readFileSync(join(process.env.CHECKOUT, 'clients/node/package-lock.json'), 'utf8'), /"resolved"/)
   })
 

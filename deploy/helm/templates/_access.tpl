@@ -1,4 +1,4 @@
-{{/* The rules of adapters/access, for settings whose types are right. Each template named ...Problem prints what is wrong, or nothing. */}}
+{{/* The rules of internal/auth/access, for settings whose types are right. Each template named ...Problem prints what is wrong, or nothing. */}}
 {{- define "leaderd.checkAccess" -}}
 {{- $grants := dig "access" "grants" list . }}
 {{- $issuers := dict }}

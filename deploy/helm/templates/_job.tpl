@@ -13,7 +13,7 @@
 {{- $minutes }}
 {{- end }}
 
-{{/* The plan for omnirelay cert sync, as JSON; see internal/tool/kubecerts. Without secrets and config maps, there is no job. */}}
+{{/* The plan for omnirelay cert sync, as JSON; see cmd/omnirelay/internal/kubecerts. Without secrets and config maps, there is no job. */}}
 {{- define "leaderd.plan" -}}
 {{- $release := .Release.Name }}
 {{- $files := dict "workload" (include "leaderd.workloadFile" .) }}

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/omnirelay/leadership/internal/base/strict"
-	"github.com/omnirelay/leadership/internal/base/strict/strictyaml"
+	"github.com/omnirelay/leadership/internal/text/strict"
+	"github.com/omnirelay/leadership/internal/text/strict/strictyaml"
 )
 
 const (

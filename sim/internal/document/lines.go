@@ -3,7 +3,7 @@ package document
 import (
 	"strings"
 
-	"github.com/omnirelay/leadership/internal/base/strict"
+	"github.com/omnirelay/leadership/internal/text/strict"
 )
 
 // AllowColons lets the list of texts at a path such as "scenario.script" be written with colons. YAML reads the item

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/system/clock"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

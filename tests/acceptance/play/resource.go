@@ -19,9 +19,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
 // runResource is the guarded resource: it takes assignments from the leader of their

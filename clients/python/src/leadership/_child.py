@@ -1,4 +1,4 @@
-"""The child process of direct mode, and the private channel to it (internal/direct/child).
+"""The child process of direct mode, and the private channel to it (cmd/internal/child).
 
 Background threads use this module, so it must bypass the patches of gevent and eventlet.
 """

@@ -1,6 +1,6 @@
 """How long a call may outlast its timeout to finish its first try, a take that it has sent, or its release.
 
-It may do so only while the registry keeps answering (internal/base/overtime). All times are in seconds.
+It may do so only while the registry keeps answering (internal/network/overtime). All times are in seconds.
 """
 
 import math

@@ -1,3 +1,0 @@
-package access
-
-import _ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package access
+
+import _ "github.com/omnirelay/leadership/internal/testkit/testseed/rapidseed"

@@ -1,0 +1,96 @@
+package telemetry
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+)
+
+// readView reports the node's state and its copy of the registry. It examines the scopes after it has released the lock.
+func (m *Metrics) readView(r *reading) {
+	var census *registry.Census
+	var jobs *registry.JobListing
+	var look *health.Look
+	var storeFails bool // leases end meanwhile, and nobody can record that
+	m.o.View(func(g *registry.Registry, s replica.Status) {
+		look, census, jobs = m.health.Look(g, s), g.Census(time.Now().UnixNano()), g.ListJobs()
+		storeFails = (m.o.Store || m.o.Direct) && health.BlamesStore(s.NotReadyReason)
+		r.one("revision", "Revision of the registry that these metrics describe.", g.Revision())
+		r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
+		r.one("protocol_version", "Active protocol version of the cluster. It rises once all nodes support a newer one.", uint64(s.Version))
+		r.counts(g)
+		if !m.o.Direct {
+			r.status(s)
+			r.log(g)
+			r.reachability(g, s)
+		}
+	})
+	if !storeFails {
+		r.census(census, look, m.o.LeaderSeries)
+	}
+	r.jobs(jobs, m.o.LeaderSeries)
+	if m.o.CertificateEnds != nil {
+		r.one("certificate_expiry_timestamp_seconds", "When this node's certificate expires, in Unix time.", uint64(m.o.CertificateEnds().Unix()))
+	}
+}
+
+func (r *reading) status(s replica.Status) {
+	r.one("registrar", "1 while this node is the registrar, the node that leads the log.", truth(s.IsRegistrar))
+	r.one("forming", "1 while elections wait for the first members, or for old leases to expire after a restore or fence jump.", truth(s.Forming))
+	r.one("raft_term", "Current term of the log. It rises with each election of a registrar.", s.RaftTerm)
+	r.one("applied_index", "Index of the last log entry that this node has applied.", s.Applied)
+	r.one("committed_index", "Index of the last log entry that this node knows to be committed.", s.Committed)
+	r.one("pending_requests", "Write requests on this node that are waiting to be committed.", uint64(s.PendingRequests))
+	r.one("attached_members", "Members connected to this node.", uint64(s.AttachedMembers))
+	r.one("snapshot_installs_total", "Snapshots received and installed.", s.SnapshotInstalls)
+	r.one("checkpoints_total", "Snapshots that this node took of its own state.", s.Checkpoints)
+	r.one("campaigns_total", "Times this node campaigned to become the registrar.", s.Campaigns)
+	r.one("registrar_terms_total", "Times this node became registrar.", s.TermsLed)
+	r.one("lagging", "1 while this node is short of CPU time: its main loop runs late for more than a quarter of the time.", truth(s.Lagging))
+	r.duration("fast_heartbeat_interval_seconds", "Interval of the registrar's heartbeats while short leases speed them up, otherwise 0.", s.Pace.Heartbeat)
+	r.duration("heartbeat_backoff_seconds", "Shortest heartbeat interval that this node's recent pauses and slow writes allow. 0 without any.", s.Backoff)
+	r.duration("raft_round_trip_seconds", "Average time in which a majority answers the registrar. 0 until measured, and with an external store.", s.Pace.RoundTrip)
+}
+
+func (r *reading) counts(g *registry.Registry) {
+	sessions, _, _ := g.Count()
+	r.one("sessions", "Live sessions.", uint64(sessions))
+	r.by("state", "members", "Members excluded from elections: cordoned by an operator (which includes the draining ones), or ineligible according to gossip.",
+		series{"cordoned": uint64(len(g.Cordoned())), "draining": uint64(len(g.Draining())), "ineligible": uint64(len(g.Observed()))})
+	handovers := series{"asked": uint64(g.Asked()), "stuck": 0}
+	for _, id := range g.Draining() {
+		handovers["stuck"] += uint64(g.Member(id).Stuck)
+	}
+	r.by("state", "handovers", "Pending handovers. asked: the leader was asked to hand over. stuck: the leader is draining, but no other member can lead the scope.", handovers)
+}
+
+func (r *reading) log(g *registry.Registry) {
+	r.one("history_records", "Recent audit records that are kept in memory, from which event streams can resume.", uint64(g.History().Len()))
+	nodes := series{}
+	for _, n := range g.Nodes() {
+		nodes[n.Stage.String()]++
+	}
+	r.by("stage", "nodes", "Nodes that store the registry.", series{"learner": nodes["learner"], "voter": nodes["voter"], "leaving": nodes["leaving"]})
+}
+
+func (r *reading) reachability(g *registry.Registry, s replica.Status) {
+	reachable := r.family("node_reachable", "1 if the registrar has recently heard from a node, otherwise 0. Only the registrar of a Raft cluster exports it.", "peer", "stage")
+	for _, n := range g.Nodes() {
+		for _, progress := range s.Nodes {
+			if progress.ID == n.ID {
+				reachable(truth(progress.Active), cmp.Or(n.Name, strconv.FormatUint(uint64(n.ID), 10)), n.Stage.String())
+			}
+		}
+	}
+}
+
+func truth(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}

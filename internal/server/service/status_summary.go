@@ -1,0 +1,48 @@
+package service
+
+import (
+	"strings"
+
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/monitor/summary"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// maxShares is how many shares of processes a status has, over all sets.
+const maxShares = 2000
+
+// addSummary adds the counts of scopes, the sets, vacancies and troubled workers to a status, and shows every scope to visit.
+// The caller must not hold the registry.
+func (s *Server) addSummary(census *registry.Census, visit func(*registry.CensusEntry), answer *controlpb.ReadStatusResponse) {
+	vacancies := summary.First{N: maxAiling, Order: strings.Compare}
+	others := summary.First{N: maxAiling, Order: summary.ByImportance}
+	sum := summary.Of(census, func(e *registry.CensusEntry) {
+		if visit(e); e.Leader != nil || e.Idle {
+			return
+		}
+		if vacancies.Add(e); summary.SetOf(e.Scope.Spec.Id) == "" {
+			others.Add(e)
+		}
+	})
+	answer.Scopes, answer.VacantScopes, answer.IdleScopes = uint32(sum.Led+sum.Unled+sum.Idle), uint32(sum.Unled), uint32(sum.Idle)
+	_, rest := sum.OtherUnserved(0)
+	answer.OtherFailing = rest.FailingProto()
+	sum.LimitShares(maxShares)
+	answer.Sets, answer.SetCount = sum.Sets, uint32(sum.SetCount)
+	answer.Vacancies, answer.OtherVacancies = s.vacancyProtos(vacancies.Sorted()), s.vacancyProtos(others.Sorted())
+	addTroubledWorkers(census.TroubledWorkers(), answer)
+}
+
+func (s *Server) vacancyProtos(entries []registry.CensusEntry) []*controlpb.Scope {
+	if len(entries) == 0 {
+		return nil
+	}
+	var scopes []registry.ScopeStatus
+	for _, e := range entries {
+		scopes = append(scopes, e.Status())
+	}
+	var details []scopeDetails
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { details = detailsOf(g, scopes, s.newNodeLed(g)) })
+	return scopeProtos(scopes, details)
+}
