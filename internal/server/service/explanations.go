@@ -53,14 +53,13 @@ func (s *Server) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitReques
 	return answer, err
 }
 
-// explainNode is an [explain.Node]. As methods of the server, these would become public.
-type explainNode struct{ s *Server }
+// explainNode is an [explain.Node]. Its Cordon would collide with the operation of that name.
+type explainNode struct{ *Server }
 
-func (n explainNode) Read(f func(*registry.Registry, replica.Status)) error { return n.s.Read(f) }
-func (n explainNode) ExpiresAt(session core.SessionID) int64                { return n.s.o.Source.ExpiresAt(session) }
+func (n explainNode) ExpiresAt(session core.SessionID) int64 { return n.o.Source.ExpiresAt(session) }
 
 func (n explainNode) Details(g *registry.Registry, scope registry.ScopeStatus) explain.Details {
-	d := detailsOf(g, []registry.ScopeStatus{scope}, n.s.newNodeLed(g))[0]
+	d := detailsOf(g, []registry.ScopeStatus{scope}, n.newNodeLed(g))[0]
 	return explain.Details{Assignment: d.assignment, Successor: d.successor, LedByNode: d.ledByNode != nil, Failing: d.failing}
 }
 
@@ -69,5 +68,5 @@ func (explainNode) Cordon(g *registry.Registry, scope string) *controlpb.ScopeCo
 }
 
 func (n explainNode) SearchAudit(ctx context.Context, q auditquery.Query) (auditquery.Page, auditquery.Extent, error) {
-	return n.s.searchAudit(ctx, q)
+	return n.searchAudit(ctx, q)
 }
