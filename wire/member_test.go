@@ -157,7 +157,7 @@ func drawReplicaMessage(t *rapid.T) core.ReplicaMessage {
 func TestRepliesThatPassSayWhenToComeBack(t *testing.T) {
 	for code, want := range map[core.Code]bool{core.CodeUnavailable: true, core.CodeOverloaded: true, core.CodeHalted: true, core.CodeRetiring: true,
 		core.CodeOK: false, core.CodeInvalid: false, core.CodeSessionEnded: false, core.CodeLimit: false} {
-		p := ReplyProto(&core.Reply{RequestID: "r", Result: &core.Result{Code: string(code)}})
+		p := replyProto(&core.Reply{RequestID: "r", Result: &core.Result{Code: string(code)}})
 		if (p.GetRetryAfter() != nil) != want {
 			t.Errorf("%q: retry after %v", code, p.GetRetryAfter())
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// MaxMoves is the highest limit that a rebalance request may set. DefaultMoves applies if it sets none.
+// maxMoves is the highest limit that a rebalance request may set. defaultMoves applies if it sets none.
 const (
-	MaxMoves     = 256
-	DefaultMoves = 64
+	maxMoves     = 256
+	defaultMoves = 64
 )
 
 // AddNodeCommand converts a request to add a node into a log command.
@@ -47,12 +47,12 @@ func MoveRegistrarCommand(r *controlpb.MoveRegistrarRequest) (*logpb.Command, er
 // RebalanceCommands converts a rebalance request. Each move becomes a separate command, so it returns the fields
 // that those commands share and the maximum number of moves.
 func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limit int, err error) {
-	if r.Limit != nil && (r.GetLimit() == 0 || r.GetLimit() > MaxMoves) {
-		return nil, 0, core.Invalid("limit", "is %d, want 1 to %d", r.GetLimit(), MaxMoves)
+	if r.Limit != nil && (r.GetLimit() == 0 || r.GetLimit() > maxMoves) {
+		return nil, 0, core.Invalid("limit", "is %d, want 1 to %d", r.GetLimit(), maxMoves)
 	}
 	base, err = commandOf(r)
 	err = cmp.Or(err, core.CheckText("correlationId", base.CorrelationId, core.MaxCorrelationID)) // or each move would be refused
-	return base, cmp.Or(int(r.GetLimit()), DefaultMoves), err
+	return base, cmp.Or(int(r.GetLimit()), defaultMoves), err
 }
 
 // newNode converts a node that is to be added.

@@ -140,7 +140,7 @@ func TestRebalanceIsBounded(t *testing.T) {
 	for _, tc := range []struct {
 		limit *uint32
 		want  int
-	}{{nil, DefaultMoves}, {n(1), 1}, {n(MaxMoves), MaxMoves}, {n(0), 0}, {n(MaxMoves + 1), 0}} {
+	}{{nil, defaultMoves}, {n(1), 1}, {n(maxMoves), maxMoves}, {n(0), 0}, {n(maxMoves + 1), 0}} {
 		_, limit, err := RebalanceCommands(&controlpb.RebalanceRequest{Limit: tc.limit})
 		if limit != tc.want || (err == nil) != (tc.want > 0) {
 			t.Errorf("%v: %d, %v", tc.limit, limit, err)

@@ -61,7 +61,7 @@ func SessionProto(s registry.SessionStatus, leads []string) *controlpb.Session {
 		TtlMs: uint64(s.TTL / time.Millisecond), Leads: slices.Clone(leads), Silent: s.Noted, Process: s.Process, Address: s.Address,
 	}
 	for _, w := range s.Stands {
-		p.Stands = append(p.Stands, WishProto(w))
+		p.Stands = append(p.Stands, wishProto(w))
 	}
 	return p
 }

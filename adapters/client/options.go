@@ -132,7 +132,7 @@ type Options struct {
 	OnWaiting func(Waiting)
 	// AfterClose is called once, at the end of [Client.Close], to release what Dial has used.
 	AfterClose func()
-	// Clock measures leases. The default is the machine's clock.
+	// Clock measures leases, with its one method Now() core.Time. The default is the machine's clock.
 	Clock clock.Source
 	// Copy is set by the Open functions of direct mode. Leave it nil.
 	Copy copylink.Copy

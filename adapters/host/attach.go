@@ -11,9 +11,9 @@ import (
 // These limits keep members in other processes from taking more than a quarter of the inbox. The rest is
 // for other replicas and for this node's own callers.
 const (
-	// MaxAttachments is the maximum number of attachments of one host. It is twice the number of sessions that
+	// maxAttachments is the maximum number of attachments of one host. It is twice the number of sessions that
 	// a replica serves, because a single renewal call has an attachment of its own.
-	MaxAttachments = 2 * core.MaxAttached
+	maxAttachments = 2 * core.MaxAttached
 	// maxWaiting bounds what one attachment may have waiting for the loop.
 	maxWaiting = 64
 	// maxAllWaiting bounds what all attachments together may.
@@ -58,8 +58,8 @@ func (h *Host) Attach(deliver func(core.ReplicaMessage)) (*Attachment, error) {
 	a := &h.attachments
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.byConn) >= MaxAttachments {
-		return nil, core.Refuse(core.CodeOverloaded, "%d members are attached to this node; attach to another", MaxAttachments)
+	if len(a.byConn) >= maxAttachments {
+		return nil, core.Refuse(core.CodeOverloaded, "%d members are attached to this node; attach to another", maxAttachments)
 	}
 	a.next++
 	at := &Attachment{host: h, conn: a.next, deliver: deliver}

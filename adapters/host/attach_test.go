@@ -218,7 +218,7 @@ func TestFloodOfMembersLeavesRoom(t *testing.T) {
 		}
 		// Attaching and leaving without end leaves no more behind than there are places.
 		var refused *core.Error
-		for range 2 * MaxAttachments {
+		for range 2 * maxAttachments {
 			at, err := h.Attach(d.deliver)
 			if err != nil {
 				errors.As(err, &refused)
@@ -227,12 +227,12 @@ func TestFloodOfMembersLeavesRoom(t *testing.T) {
 			at.Detach()
 		}
 		if refused == nil || refused.Code != core.CodeOverloaded {
-			t.Errorf("more than %d attachments: %v", MaxAttachments, refused)
+			t.Errorf("more than %d attachments: %v", maxAttachments, refused)
 		}
 		h.inbox.mu.Lock()
 		waiting := len(h.inbox.inputs)
 		h.inbox.mu.Unlock()
-		if waiting > maxAllWaiting+MaxAttachments {
+		if waiting > maxAllWaiting+maxAttachments {
 			t.Errorf("%d inputs wait for the loop", waiting)
 		}
 		h.log.set(nil, nil)

@@ -41,10 +41,16 @@ type Site struct {
 	Place string
 }
 
+// ServerOptions choose the server that the suite starts from the installed programs. Its field Kind is "etcd", "postgres", "redis" or "s3".
+type ServerOptions = storeserver.Options
+
+// Server is a server that the suite has started.
+type Server = storeserver.Server
+
 // Factory is a kind of store: how to start its server and open a log on it.
 type Factory struct {
 	// Server is started by the suite; Dir and Port are the suite's.
-	Server storeserver.Options
+	Server ServerOptions
 	// Open opens a log, and makes in the server what is needed for that.
 	Open func(ctx context.Context, at Site) (LogStore, error)
 	// SameAfterRestart says that the identity of the server survives a restart, for a
@@ -55,7 +61,7 @@ type Factory struct {
 	Damages []Damage
 	// Fill makes the server full, so that writing fails, and returns how to make room
 	// again; that may restart the server.
-	Fill func(ctx context.Context, s *storeserver.Server) (makeRoom func(context.Context) error, err error)
+	Fill func(ctx context.Context, s *Server) (makeRoom func(context.Context) error, err error)
 }
 
 // Damage is something wrong with the data at a site that holds a log.

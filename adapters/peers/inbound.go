@@ -30,14 +30,14 @@ const maxInbound = 8
 var errRemoved = errors.New("this node was removed from the cluster, and its name is never used again")
 
 // Serve receives from other nodes until Peers or l is closed, and then ends their connections.
-func (p *Peers) Serve(l net.Listener, limits transport.Limits) {
+func (p *Peers) Serve(l net.Listener, limits Limits) {
 	l = transport.Limit(l, limits)
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = l.Close() })
-	config := p.o.Certificates.Server(transport.Required, Protocol, auditProtocol)
+	config := p.o.Certificates.Server(transport.Required, protocol, auditProtocol)
 	for {
 		switch conn, err := l.Accept(); {
 		case errors.Is(err, net.ErrClosed):

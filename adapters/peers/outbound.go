@@ -154,7 +154,7 @@ func (out *outbound) exchange(ctx context.Context, address string, send func(con
 	defer end(nil)
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	o := &out.peers.o
-	conn := tls.Client(quietconn.Wrap(raw), o.Certificates.Client(out.name, Protocol))
+	conn := tls.Client(quietconn.Wrap(raw), o.Certificates.Client(out.name, protocol))
 	in := bufio.NewReader(conn)
 	_ = conn.SetReadDeadline(time.Now().Add(deadAfter)) // the next read tells of a closed connection
 	hello := &nodepb.Hello{ClusterId: o.ClusterID, From: uint64(o.Self), To: uint64(out.id), Address: out.peers.address, Ip: ownIP(o.ListenIP, raw.LocalAddr())}

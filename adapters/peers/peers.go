@@ -25,8 +25,8 @@ import (
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
 
-// Protocol is what nodes agree on in their TLS handshake.
-const Protocol = "leadership-node/1"
+// protocol is what nodes agree on in their TLS handshake.
+const protocol = "leadership-node/1"
 
 const (
 	// maxPeers bounds the nodes that are connected to: those there may be, and former ones that are not
@@ -55,7 +55,7 @@ type Options struct {
 	ListenIP netip.Addr
 	// Open admits unknown nodes whose name gives their id: they may have been added since.
 	Open         bool
-	Certificates *transport.Certificates
+	Certificates *Certificates
 	// Deliver takes checked messages that arrived together. Like the next two it is called from several
 	// goroutines and must not block.
 	Deliver func(...corelog.Message)

@@ -179,7 +179,7 @@ func (w *network) nodeBeside() (*testNode, chan *bufio.Reader) {
 	t := w.t
 	t.Helper()
 	a := authority(t, testCluster)
-	l := tls.NewListener(w.listen("127.0.0.1:0"), load(t, nodeFiles(t, a, nameOf(2))).Server(transport.Required, Protocol))
+	l := tls.NewListener(w.listen("127.0.0.1:0"), load(t, nodeFiles(t, a, nameOf(2))).Server(transport.Required, protocol))
 	t.Cleanup(func() { _ = l.Close() })
 	admitted := make(chan *bufio.Reader, 100)
 	go func() {

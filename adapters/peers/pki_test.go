@@ -53,7 +53,7 @@ func nodeFiles(t *testing.T, a *transport.Authority, name string) transport.File
 
 func load(t *testing.T, f transport.Files) *transport.Certificates {
 	t.Helper()
-	c, err := transport.LoadCertificates(f, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	c, err := LoadCertificates(f, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -110,7 +110,7 @@ func reportShut(l *Log, i uint64) {
 		name string
 		err  error
 	}{{"persist", l.Persist(storyBatch(i))}, {"session", l.SetSession(1)}, {"prepare", l.Prepare(snapshot(i, 1, nil))}} {
-		if errors.Is(c.err, ErrShut) {
+		if errors.Is(c.err, errShut) {
 			fmt.Println("shut", c.name)
 		}
 	}

@@ -17,11 +17,11 @@ import (
 	"github.com/omnirelay/leadership/internal/system/disk"
 )
 
-// ErrClosed is what a log returns once Close was called.
-var ErrClosed = errors.New("the log is closed")
+// errClosed is what a log returns once Close was called.
+var errClosed = errors.New("the log is closed")
 
-// ErrShut is wrapped by everything a log returns after its first storage error.
-var ErrShut = errors.New("the log accepts no writes after a storage error; fix the cause and restart the node")
+// errShut is wrapped by everything a log returns after its first storage error.
+var errShut = errors.New("the log accepts no writes after a storage error; fix the cause and restart the node")
 
 // Options says which log to open.
 type Options struct {
@@ -58,7 +58,7 @@ type Log struct {
 	termLimit atomic.Uint64 // of the durable state
 
 	errMu sync.Mutex
-	err   error // the first storage error, or ErrClosed
+	err   error // the first storage error, or errClosed
 
 	mu       sync.Mutex
 	state    state // as it is in files, unless there is an error
@@ -209,20 +209,20 @@ func (l *Log) shut(doing string, err error) error {
 	l.errMu.Lock()
 	defer l.errMu.Unlock()
 	if l.err == nil {
-		l.err = fmt.Errorf("%w: %w", ErrShut, first)
+		l.err = fmt.Errorf("%w: %w", errShut, first)
 	}
 	return first
 }
 
 // Close writes what waits and gives the data directory free. It fails if anything could not be written, now or
-// before. Later calls of any other method return ErrClosed.
+// before. Later calls of any other method return an error.
 func (l *Log) Close() error {
 	err := l.flush()
 	l.errMu.Lock()
 	cause := l.err
-	l.err = ErrClosed
+	l.err = errClosed
 	l.errMu.Unlock()
-	if errors.Is(cause, ErrClosed) {
+	if errors.Is(cause, errClosed) {
 		return nil
 	}
 	l.mu.Lock()

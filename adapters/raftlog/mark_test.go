@@ -106,7 +106,7 @@ func TestMarkNeverGoesBack(t *testing.T) {
 		if err := l.Persist(batch); err == nil || !strings.Contains(err.Error(), strings.TrimSpace(want)) {
 			t.Errorf("%v, want %q", err, want)
 		}
-		if again := l.Persist(log.Batch{Mark: markAt(steps + 1)}); !errors.Is(again, ErrShut) {
+		if again := l.Persist(log.Batch{Mark: markAt(steps + 1)}); !errors.Is(again, errShut) {
 			t.Errorf("after %q: %v, want it shut", want, again)
 		}
 		mustCloseShut(t, l)

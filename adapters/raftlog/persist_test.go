@@ -35,7 +35,7 @@ func TestContradictingRecordsAreRefused(t *testing.T) {
 		if err := l.flush(); !says(err, c.want) {
 			t.Errorf("%v, want %q", err, c.want)
 		}
-		if err := l.Persist(storyBatch(11)); !errors.Is(err, ErrShut) || !strings.Contains(err.Error(), c.want) {
+		if err := l.Persist(storyBatch(11)); !errors.Is(err, errShut) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("after %q: %v, want it shut and the first error told again", c.want, err)
 		}
 		mustCloseShut(t, l)
@@ -109,7 +109,7 @@ func TestClosedLog(t *testing.T) {
 	mustClose(t, l)
 	mustClose(t, l)
 	for _, err := range []error{l.Prepare(snapshot(5, 1, nil)), l.Persist(storyBatch(1)), l.SetSession(1)} {
-		if !errors.Is(err, ErrClosed) {
+		if !errors.Is(err, errClosed) {
 			t.Errorf("%v, want ErrClosed", err)
 		}
 	}

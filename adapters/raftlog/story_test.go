@@ -141,7 +141,7 @@ func mustClose(t testing.TB, l *Log) {
 // mustCloseShut closes a log that has failed, which Close must tell: it may have been the timer that met the error.
 func mustCloseShut(t testing.TB, l *Log) {
 	t.Helper()
-	if err := l.Close(); !errors.Is(err, ErrShut) {
+	if err := l.Close(); !errors.Is(err, errShut) {
 		t.Fatalf("close: %v, want that it is shut", err)
 	}
 }

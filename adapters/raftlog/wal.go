@@ -185,7 +185,7 @@ func (w *wal) createSegment(frame []byte) error {
 func (w *wal) close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.err = ErrClosed; w.file == nil {
+	if w.err = errClosed; w.file == nil {
 		return nil
 	}
 	return w.endSegment()

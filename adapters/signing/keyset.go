@@ -12,6 +12,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/json"
+
+	"github.com/omnirelay/leadership/internal/text/printable"
 )
 
 const (
@@ -135,7 +137,7 @@ func thumbprint(public crypto.PublicKey) string {
 
 // ParseKeySet reads a private JWK Set. Its errors name a key by position and never include private key material.
 func ParseKeySet(data []byte) (*KeySet, error) {
-	entries, err := ours.format().Entries(data)
+	entries, err := keyFormat.Entries(data)
 	if err != nil {
 		return nil, err
 	}
@@ -173,18 +175,18 @@ func parseKey(entry []byte) (Key, error) {
 	private, ok := k.Key.(ed25519.PrivateKey)
 	switch {
 	case unread != nil:
-		return Key{}, fmt.Errorf("*: not a JWK: %s", Brief(unread.Error()))
+		return Key{}, fmt.Errorf("*: not a JWK: %s", printable.Brief(unread.Error()))
 	case e.Type != "OKP" || e.Curve != "Ed25519":
-		return Key{}, fmt.Errorf("kty: %q with crv %q; want OKP with Ed25519", Brief(e.Type), Brief(e.Curve))
+		return Key{}, fmt.Errorf("kty: %q with crv %q; want OKP with Ed25519", printable.Brief(e.Type), printable.Brief(e.Curve))
 	case wrong != nil || !ok:
-		return Key{}, fmt.Errorf("d: want the private key of x, both 32 bytes in base64url: %s", Brief(cmp.Or(wrong, errors.New("it is missing")).Error()))
+		return Key{}, fmt.Errorf("d: want the private key of x, both 32 bytes in base64url: %s", printable.Brief(cmp.Or(wrong, errors.New("it is missing")).Error()))
 	}
 	id := thumbprint(private.Public())
 	switch {
 	case k.Use != "" && k.Use != "sig":
-		return Key{}, fmt.Errorf("use: %q; want sig", Brief(k.Use))
+		return Key{}, fmt.Errorf("use: %q; want sig", printable.Brief(k.Use))
 	case k.Algorithm != "" && k.Algorithm != string(jose.EdDSA):
-		return Key{}, fmt.Errorf("alg: %q; want %s", Brief(k.Algorithm), jose.EdDSA)
+		return Key{}, fmt.Errorf("alg: %q; want %s", printable.Brief(k.Algorithm), jose.EdDSA)
 	case k.KeyID != "" && k.KeyID != id:
 		return Key{}, fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", id)
 	case min(e.Created, e.Retired) < 0 || max(e.Created, e.Retired) >= maxNumber:

@@ -13,21 +13,28 @@ import (
 	"github.com/omnirelay/leadership/internal/auth/jwks"
 	"github.com/omnirelay/leadership/internal/network/watched"
 	"github.com/omnirelay/leadership/internal/text/inputfile"
+	"github.com/omnirelay/leadership/internal/text/printable"
 )
 
 // Source says where public keys are published: in a file or at an HTTPS URL. Every node serves its keys at
-// /control/keys.
+// /control/keys. Only Location is required.
+//
+//	Location   string           // a file, or an https URL
+//	TLS        *tls.Config      // CAs and client certificate for a URL; nil: the system's CAs
+//	CAFile     string           // a PEM file that replaces those CAs; it is read for each fetch
+//	TokenFile  string           // a bearer token for the URL; it is read for each fetch
+//	Timeout    time.Duration    // of one fetch
+//	MaxAge     time.Duration    // after which a URL is fetched again
+//	MinRefresh time.Duration    // the shortest time between two fetches
+//	Logger     *slog.Logger     // nil: silent
+//	Now        func() time.Time // nil: time.Now
 type Source = watched.Source
 
-// Publisher describes an issuer of keys, and the limits that apply to its key sets.
-type Publisher struct {
-	What              string // names the keys in the log
-	MaxKeys, MaxBytes int    // of one set
-	MinTLS            uint16
-	byThumbprint      bool // only Ed25519 keys count, and their id is their thumbprint
-}
+// keyFormat accepts only Ed25519 keys whose id is their thumbprint.
+var keyFormat = jwks.Format{MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, Filter: nameByThumbprint}
 
-var ours = Publisher{byThumbprint: true, What: "published keys", MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, MinTLS: tls.VersionTLS13}
+// published names the keys in the log and in errors.
+const published = "published keys"
 
 // Keys are the public keys that verify tokens. While their source is unavailable or invalid, the last good keys stay
 // active. Keys is safe for concurrent use.
@@ -41,29 +48,26 @@ type publicKeys struct{ *jwks.Set }
 
 // ParseKeys reads a registry's JWK Set. The returned keys never change.
 func ParseKeys(data []byte) (*Keys, error) {
-	keys, err := ours.parse(data)
+	keys, err := parsePublicKeys(data)
 	return &Keys{local: func() publicKeys { return keys }}, err
 }
 
-// OpenKeys loads a registry's JWK Set and keeps it up to date, as [Publisher.Open] describes.
+// OpenKeys loads a registry's JWK Set and keeps it up to date. A file must be valid now, and is reloaded when it changes. A URL is
+// fetched for the first token, and again when the keys are old or a token names an unknown key. Call [Keys.Close] when
+// you are done.
 //
 // By default, fetches are at least 10 seconds apart and take at most 5 seconds. They require HTTPS, follow no redirects,
 // and read at most [MaxKeySetBytes].
-func OpenKeys(s Source) (*Keys, error) { return ours.Open(s) }
-
-// Open loads a JWK Set and keeps it up to date. A file must be valid now, and is reloaded when it changes. A URL is
-// fetched for the first token, and again when the keys are old or a token names an unknown key. Call [Keys.Close] when
-// you are done.
-func (p Publisher) Open(s Source) (*Keys, error) {
+func OpenKeys(s Source) (*Keys, error) {
 	if strings.Contains(s.Location, "://") {
 		s.TLS = cmp.Or(s.TLS.Clone(), &tls.Config{})
-		s.TLS.MinVersion = p.MinTLS
-		remote, err := watched.Fetch(p.What, s, p.MaxBytes, p.parse)
+		s.TLS.MinVersion = tls.VersionTLS13
+		remote, err := watched.Fetch(published, s, MaxKeySetBytes, parsePublicKeys)
 		return &Keys{remote: remote}, err
 	}
-	file, err := watched.Open(p.What, s.Logger, func() (publicKeys, error) { return readFile(s.Location, readText, p.parse) }, s.Location)
+	file, err := watched.Open(published, s.Logger, func() (publicKeys, error) { return readFile(s.Location, readText, parsePublicKeys) }, s.Location)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p.What, err)
+		return nil, fmt.Errorf("%s: %w", published, err)
 	}
 	return &Keys{local: file.Get}, nil
 }
@@ -90,7 +94,7 @@ func (k *Keys) Payload(ctx context.Context, signed *jose.JSONWebSignature) ([]by
 			return payload, nil
 		}
 	}
-	return nil, refuse(Signature, "", "forged or altered: key %s did not sign it", Brief(header.KeyID))
+	return nil, refuse(Signature, "", "forged or altered: key %s did not sign it", printable.Brief(header.KeyID))
 }
 
 // matching returns at least one key for a token with this header, or a *TokenError.
@@ -102,21 +106,13 @@ func (k *Keys) matching(ctx context.Context, header jose.Header) (found []jose.J
 		return nil, refuse(NoKeys, "kid", "%v", err)
 	}
 	if found = keys.Find(header); found == nil {
-		return nil, refuse(UnknownKey, "kid", "%q is not among the published keys", Brief(header.KeyID))
+		return nil, refuse(UnknownKey, "kid", "%q is not among the published keys", printable.Brief(header.KeyID))
 	}
 	return found, nil
 }
 
-func (p Publisher) format() jwks.Format {
-	f := jwks.Format{MaxKeys: p.MaxKeys, MaxBytes: p.MaxBytes}
-	if p.byThumbprint {
-		f.Filter = nameByThumbprint
-	}
-	return f
-}
-
-func (p Publisher) parse(data []byte) (publicKeys, error) {
-	set, err := p.format().Parse(data)
+func parsePublicKeys(data []byte) (publicKeys, error) {
+	set, err := keyFormat.Parse(data)
 	return publicKeys{set}, err
 }
 

@@ -1,10 +1,6 @@
 package signing
 
-import (
-	"fmt"
-
-	"github.com/omnirelay/leadership/internal/text/printable"
-)
+import "fmt"
 
 // Reason says why a token was refused. The set of reasons is fixed, so a Reason can label a metric.
 type Reason string
@@ -39,9 +35,3 @@ func (e *TokenError) Error() string {
 func refuse(reason Reason, field, format string, args ...any) *TokenError {
 	return &TokenError{Reason: reason, Field: field, Message: fmt.Sprintf(format, args...)}
 }
-
-// Brief shortens untrusted text to 80 bytes and makes it [Printable], for use in a message or a log.
-func Brief(text string) string { return printable.Brief(text) }
-
-// Printable replaces each unprintable character with a question mark.
-func Printable(text string) string { return printable.Text(text) }

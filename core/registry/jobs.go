@@ -10,9 +10,6 @@ import (
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
-// TakesAtOnce reports whether one command can take a scope and begin its run now.
-func (g *Registry) TakesAtOnce() bool { return !g.m.State.Forming || g.m.FormsWithoutCandidates() }
-
 // RetiredSince reports whether the kept records show that a scope was retired, with its job, after a revision.
 func (g *Registry) RetiredSince(scope string, revision uint64) bool {
 	for _, r := range slices.Backward(g.m.State.History) {

@@ -15,8 +15,8 @@ type Filter struct {
 
 func (f Filter) admits(scope string) bool { return f.Scope == "" || core.MatchScope(f.Scope, scope) }
 
-// Single reports whether the filter names one scope.
-func (f Filter) Single() bool { return f.Scope != "" && !strings.HasSuffix(f.Scope, "*") }
+// single reports whether the filter names one scope.
+func (f Filter) single() bool { return f.Scope != "" && !strings.HasSuffix(f.Scope, "*") }
 
 // Subscription is one reader's position in the event stream of one replica. It is a cursor into
 // the history and not a queue, so a slow reader costs nothing and blocks nothing.
@@ -111,7 +111,7 @@ func (s *Subscription) Poll(g *Registry, limit int) []StreamItem {
 func (s *Subscription) snapshot(g *Registry) {
 	s.renewals.elected()
 	s.snapshotLeft = &Listing{}
-	if !s.filter.Single() {
+	if !s.filter.single() {
 		s.snapshotLeft = g.List()
 	} else if t, led := g.Token(s.filter.Scope); led {
 		s.pending = append(s.pending, StreamItem{Kind: core.EventSnapshot, Token: &t})
@@ -232,7 +232,7 @@ func (s *Subscription) renew(now, lastContact core.Time, g *Registry, room int) 
 
 // leaders lists the sessions that lead scopes the reader is interested in.
 func (s *Subscription) leaders(g *Registry) (leading []*session) {
-	if s.filter.Single() {
+	if s.filter.single() {
 		if sc := g.m.Scopes[s.filter.Scope]; sc != nil && sc.LeaderSession != nil && !sc.Orphaned() {
 			leading = append(leading, sc.LeaderSession)
 		}

@@ -19,7 +19,7 @@ func TestWhatACallerWaitsFor(t *testing.T) {
 		"another run":    {func(d *database) { d.occupy("s") }, Led, true, true},
 		"scope's cordon": {func(d *database) { d.do("declare s"); d.do("cordon-scopes s") }, ScopeCordoned, true, true},
 		"own cordon":     {func(d *database) { d.do("cordon a") }, Cordoned, true, false},
-		"another kind":   {func(d *database) { d.do("declare s kind=other") }, Vacant, false, false},
+		"another kind":   {func(d *database) { d.do("declare s kind=other") }, vacant, false, false},
 		"the cordon of a scope that is not declared": {func(d *database) {
 			d.do("declare s")
 			d.do("cordon-scopes s")
@@ -28,7 +28,7 @@ func TestWhatACallerWaitsFor(t *testing.T) {
 		"lost writes": {func(d *database) {
 			d.do("open b")
 			d.apply(&logpb.Command{RequestId: "jump", Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{Above: 100}}})
-		}, Vacant, false, true},
+		}, vacant, false, true},
 		"too many sessions": {func(d *database) {
 			for range core.MaxAllDirectSessions {
 				d.do("open b")

@@ -14,7 +14,7 @@ const (
 	ScopeCordoned = "scope-cordoned"
 	Cordoned      = "cordoned"
 	Limited       = "limited"
-	Vacant        = "vacant"
+	vacant        = "vacant"
 )
 
 // Obstacle is what a caller waits for.
@@ -41,9 +41,9 @@ func ObstacleTo(g *registry.Registry, scope string, p registry.Prospect) *Obstac
 	case p.CordonedBy != "":
 		return &Obstacle{Kind: Cordoned, EndsTry: true, Detail: p.CordonedBy + " is cordoned, so this process cannot be elected"}
 	case !p.Selected:
-		return &Obstacle{Kind: Vacant, Detail: "the scope does not have the kind and the labels that this process asks for"}
+		return &Obstacle{Kind: vacant, Detail: "the scope does not have the kind and the labels that this process asks for"}
 	case g.Wait() > 0:
-		return &Obstacle{Kind: Vacant, Detail: fmt.Sprintf("the registry may have lost writes in a restart, so elections wait %v for old leases to end; "+
+		return &Obstacle{Kind: vacant, Detail: fmt.Sprintf("the registry may have lost writes in a restart, so elections wait %v for old leases to end; "+
 			"set the timeout (--timeout) above that, or shorten the TTL (--ttl)", g.Wait())}
 	}
 	return nil

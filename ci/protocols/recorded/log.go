@@ -18,7 +18,7 @@ import (
 type Log struct {
 	Name    string // says where the entries came from
 	Entries []Entry
-	Digests []uint32 // one for every [Stride] entries, and one for the rest
+	Digests []uint32 // one for every [stride] entries, and one for the rest
 }
 
 // Entry is one entry of a log.
@@ -29,12 +29,12 @@ type Entry struct {
 	Limits      string             // [registry.Limits] as JSON, which apply from this entry on; empty if they do not change
 }
 
-// Stride is the number of entries that one digest covers.
-const Stride = 8
+// stride is the number of entries that one digest covers.
+const stride = 8
 
 // Prefix returns the part of the log that its first n digests cover.
 func (l Log) Prefix(n int) Log {
-	l.Entries, l.Digests = l.Entries[:min(n*Stride, len(l.Entries))], l.Digests[:n]
+	l.Entries, l.Digests = l.Entries[:min(n*stride, len(l.Entries))], l.Digests[:n]
 	return l
 }
 

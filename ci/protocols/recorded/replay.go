@@ -63,9 +63,9 @@ func (p *Player) play(entries []Entry, d *digest) (outcomes []*registry.Outcome,
 func (l *Log) Record(progress func()) error {
 	p, d := NewPlayer(), newDigest()
 	l.Digests = nil
-	for entries := range slices.Chunk(l.Entries, Stride) {
+	for entries := range slices.Chunk(l.Entries, stride) {
 		if outcomes, err := p.play(entries, d); err != nil {
-			return fmt.Errorf("%s: entry %d: %w", l.Name, len(l.Digests)*Stride+len(outcomes)+1, err)
+			return fmt.Errorf("%s: entry %d: %w", l.Name, len(l.Digests)*stride+len(outcomes)+1, err)
 		}
 		l.Digests = append(l.Digests, d.sum)
 		progress()
@@ -77,7 +77,7 @@ func (l *Log) Record(progress func()) error {
 // of each stride to observe before it compares them.
 func (l Log) Replay(observe func([]*registry.Outcome)) error {
 	const firstRestart, restartEvery = 5, 20 // strides
-	strides := slices.Collect(slices.Chunk(l.Entries, Stride))
+	strides := slices.Collect(slices.Chunk(l.Entries, stride))
 	if len(strides) != len(l.Digests) {
 		return fmt.Errorf("%s has %d digests, want %d", l.Name, len(l.Digests), len(strides))
 	}
@@ -86,15 +86,15 @@ func (l Log) Replay(observe func([]*registry.Outcome)) error {
 		if i%restartEvery == firstRestart {
 			if err := p.restart(); err != nil {
 				observe(nil)
-				return fmt.Errorf("%s: restart after entry %d: %w", l.Name, i*Stride, err)
+				return fmt.Errorf("%s: restart after entry %d: %w", l.Name, i*stride, err)
 			}
 		}
 		outcomes, err := p.play(entries, d)
 		if observe(outcomes); err != nil {
-			return fmt.Errorf("%s: entry %d: %w", l.Name, i*Stride+len(outcomes)+1, err)
+			return fmt.Errorf("%s: entry %d: %w", l.Name, i*stride+len(outcomes)+1, err)
 		}
 		if d.sum != l.Digests[i] {
-			return fmt.Errorf("%s: entries %d to %d give other replies, records, views or state than in the release", l.Name, i*Stride+1, i*Stride+len(entries))
+			return fmt.Errorf("%s: entries %d to %d give other replies, records, views or state than in the release", l.Name, i*stride+1, i*stride+len(entries))
 		}
 	}
 	return nil

@@ -16,14 +16,14 @@ import (
 // timeout(1).
 const (
 	ExitTimedOut    = 2  // another process still leads
-	ExitLost        = 3  // leadership was lost before the command had ended
+	exitLost        = 3  // leadership was lost before the command had ended
 	ExitUnavailable = 69 // not elected, and no other leader is known
-	ExitLimited     = 71 // not elected because of a limit of the cluster
-	ExitNotRecorded = 74 // the command succeeded, but the cluster has not confirmed the record
+	exitLimited     = 71 // not elected because of a limit of the cluster
+	exitNotRecorded = 74 // the command succeeded, but the cluster has not confirmed the record
 	ExitBusy        = 75 // another process leads or a cordon applies, and --no-wait was given
-	ExitSuperseded  = 79
-	ExitNoAttempts  = 80
-	ExitRunTooLong  = 124
+	exitSuperseded  = 79
+	exitNoAttempts  = 80
+	exitRunTooLong  = 124
 )
 
 // UnknownCA is the TLS alert of a node that does not trust the CA of a client's certificate. gRPC keeps only its text.
@@ -65,17 +65,17 @@ func (r *Run) result(code int, err error) error {
 	case err == nil:
 		return &Exit{Code: code}
 	case errors.Is(err, supervisor.ErrLost):
-		return &Exit{ExitLost, err}
+		return &Exit{exitLost, err}
 	case errors.Is(err, client.ErrBusy):
 		return &Exit{ExitBusy, err}
 	case errors.Is(err, client.ErrNotRecorded):
-		return &Exit{ExitNotRecorded, err}
+		return &Exit{exitNotRecorded, err}
 	case errors.Is(err, client.ErrSuperseded):
-		return &Exit{ExitSuperseded, err}
+		return &Exit{exitSuperseded, err}
 	case errors.Is(err, client.ErrNoAttemptsLeft):
-		return &Exit{ExitNoAttempts, fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, r.howToForget(err))}
+		return &Exit{exitNoAttempts, fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, r.howToForget(err))}
 	case errors.Is(err, client.ErrRunTooLong):
-		return &Exit{ExitRunTooLong, fmt.Errorf("%w (--max-run-time)", err)}
+		return &Exit{exitRunTooLong, fmt.Errorf("%w (--max-run-time)", err)}
 	case errors.As(err, &late):
 		return r.notElected(late.Why)
 	case errors.As(err, &interrupted):
@@ -104,7 +104,7 @@ func (r *Run) notElected(why client.Waiting) error {
 	case why.Obstacle == client.Led:
 		code, advice = ExitTimedOut, ""
 	case why.Obstacle == client.Limited:
-		code, advice = ExitLimited, ""
+		code, advice = exitLimited, ""
 	case strings.Contains(why.Detail, UnknownCA):
 		advice = "; " + UnknownCAAdvice
 	}

@@ -48,7 +48,7 @@ func (l *Limiter) wasAccepted(token string) bool {
 	return l.accepted[key]
 }
 
-// noteToken remembers up to MaxCallers accepted tokens, and forgets an arbitrary one to make room.
+// noteToken remembers up to maxCallers accepted tokens, and forgets an arbitrary one to make room.
 func (l *Limiter) noteToken(token string, accepted bool) {
 	key := digest(token)
 	l.mu.Lock()

@@ -29,7 +29,7 @@ type Grant struct {
 	MaxPriority int32
 }
 
-// Covers reports whether the grant allows a candidacy with this selector and priority. A nil selector selects all
+// covers reports whether the grant allows a candidacy with this selector and priority. A nil selector selects all
 // scopes. The grant must cover every scope that the selector could ever select, so each of its conditions must
 // appear in the selector or follow from the selector's id.
 //
@@ -37,7 +37,7 @@ type Grant struct {
 // selector for the kind shard.
 //
 // Covers does not allow the member to declare the scope; see [Caller.MayDeclare].
-func (g Grant) Covers(sel *logpb.Selector, priority int32) bool {
+func (g Grant) covers(sel *logpb.Selector, priority int32) bool {
 	if priority > g.MaxPriority || g.check() != nil || core.ValidateSelector(sel) != nil {
 		return false
 	}
@@ -69,7 +69,7 @@ func (g Grant) namesShards(known facts) bool {
 // declares reports whether the grant allows a member to create the scope that sel names. The member chooses the kind
 // and labels of a new scope, so they prove nothing: the grant must cover the id itself.
 func (g Grant) declares(sel *logpb.Selector) bool {
-	if sel.GetId() == "" || !g.Covers(sel, g.MaxPriority) {
+	if sel.GetId() == "" || !g.covers(sel, g.MaxPriority) {
 		return false
 	}
 	if g.ID == EveryScope {

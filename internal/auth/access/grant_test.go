@@ -90,7 +90,7 @@ func TestGrantsCover(t *testing.T) {
 		{Grant{Labels: map[string]string{"shardId": "01"}}, &logpb.Selector{Id: "shard/ns/01"}, 0, true},
 		{Grant{ID: EveryScope, Kind: "shard"}, &logpb.Selector{Kind: "shard"}, 0, false},
 	} {
-		if got := tc.grant.Covers(tc.selector, tc.priority); got != tc.want {
+		if got := tc.grant.covers(tc.selector, tc.priority); got != tc.want {
 			t.Errorf("%+v covers {%v} at %d: %v", tc.grant, tc.selector, tc.priority, got)
 		}
 	}
@@ -226,7 +226,7 @@ func TestACoveredStandPicksGrantedScopesOnly(t *testing.T) {
 		g, sel := drawGrant(t), drawSelector(t)
 		repeat(t, g, sel)
 		priority := rapid.Int32Range(-5, 2).Draw(t, "priority")
-		if !g.Covers(sel, priority) {
+		if !g.covers(sel, priority) {
 			return
 		}
 		covered++
@@ -269,7 +269,7 @@ func TestTheGrantsOwnSelectorIsCovered(t *testing.T) {
 		sel := &logpb.Selector{Id: g.ID, Kind: g.Kind, Namespace: g.Namespace, Labels: g.Labels}
 		_, possible := factsOf(sel)
 		want := possible && g.check() == nil
-		if got := g.Covers(sel, 0); got != want {
+		if got := g.covers(sel, 0); got != want {
 			t.Fatalf("%+v covers its own conditions: %v, want %v", g, got, want)
 		}
 	})
@@ -283,7 +283,7 @@ func FuzzCovers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, gKind, gNamespace, gID, gLabel, gValue, kind, namespace, id, label, value string, priority int32, scope, scopeKind string) {
 		g := Grant{Kind: gKind, Namespace: gNamespace, ID: gID, Labels: labelled(gLabel, gValue)}
 		sel := &logpb.Selector{Kind: kind, Namespace: namespace, Id: id, Labels: labelled(label, value)}
-		if !g.Covers(sel, priority) {
+		if !g.covers(sel, priority) {
 			return
 		}
 		if g.check() != nil || priority > 0 {

@@ -10,13 +10,13 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// MaxCallers is how many callers a Limiter keeps apart at the same time.
-const MaxCallers = 16_384
+// maxCallers is how many callers a Limiter keeps apart at the same time.
+const maxCallers = 16_384
 
 // Bounds of answers that their callers have not read yet, in bytes.
 const (
 	MaxUnread    = 32 << 20  // of one caller
-	MaxAllUnread = 256 << 20 // of all together
+	maxAllUnread = 256 << 20 // of all together
 	// MinUnread is the size from which an answer is counted.
 	MinUnread = 4 << 10
 )
@@ -47,7 +47,7 @@ type Quotas struct {
 }
 
 // Limiter counts what callers take. What it remembers is bounded whoever calls: of
-// more than MaxCallers the one that has been idle longest is forgotten, and starts
+// more than maxCallers the one that has been idle longest is forgotten, and starts
 // anew when it comes back. Safe for concurrent use.
 type Limiter struct {
 	limits Limits
@@ -97,7 +97,7 @@ func NewLimiter(l Limits) (*Limiter, error) {
 	if min(l.RequestsPerSecond, l.Burst, l.StreamsPerCaller, l.SessionsPerMember) < 1 {
 		return nil, fmt.Errorf("access: invalid limits %+v; each must be at least 1", l)
 	}
-	return &Limiter{limits: l, most: MaxCallers, now: time.Now, idle: list.New(), reached: map[string]*refusals{}, accepted: map[[sha256.Size]byte]bool{},
+	return &Limiter{limits: l, most: maxCallers, now: time.Now, idle: list.New(), reached: map[string]*refusals{}, accepted: map[[sha256.Size]byte]bool{},
 		accounts: map[[sha256.Size]byte]*account{}, sessions: map[string]int{}, unread: map[[sha256.Size]byte]int{}}, nil
 }
 
@@ -242,8 +242,8 @@ func (l *Limiter) Answer(c Caller, size int) (release func(), err error) {
 	if own := l.unread[key]; own > 0 && own+size > MaxUnread { // one answer always finds room
 		return nil, &Exceeded{What: "unread response bytes for one caller", Limit: MaxUnread, RetryAfter: time.Second}
 	}
-	if l.all > 0 && l.all+size > MaxAllUnread {
-		return nil, &Exceeded{What: "unread response bytes on this node", Limit: MaxAllUnread, RetryAfter: time.Second}
+	if l.all > 0 && l.all+size > maxAllUnread {
+		return nil, &Exceeded{What: "unread response bytes on this node", Limit: maxAllUnread, RetryAfter: time.Second}
 	}
 	l.unread[key] += size
 	l.all += size

@@ -139,8 +139,8 @@ func TestAMillionCallers(t *testing.T) {
 		}
 	}
 	wantExceeded(t, l.Request(streaming), "requests per second from one caller (limits.requestsPerSecond)", 1)
-	if len(l.accounts) != MaxCallers || l.idle.Len() != MaxCallers-1 {
-		t.Errorf("%d callers kept, %d of them idle; want %d", len(l.accounts), l.idle.Len(), MaxCallers)
+	if len(l.accounts) != maxCallers || l.idle.Len() != maxCallers-1 {
+		t.Errorf("%d callers kept, %d of them idle; want %d", len(l.accounts), l.idle.Len(), maxCallers)
 	}
 	if grown := int64(heap()) - int64(before); grown > 16<<20 {
 		t.Errorf("%d distinct callers left %d bytes", callers, grown)
@@ -257,13 +257,13 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if release, err := l.Answer(Caller{Key: "huge"}, 2*MaxAllUnread); err != nil {
+	if release, err := l.Answer(Caller{Key: "huge"}, 2*maxAllUnread); err != nil {
 		t.Errorf("the only answer: %v", err)
 	} else {
 		release()
 	}
 	var all []func()
-	for i := range MaxAllUnread / MaxUnread {
+	for i := range maxAllUnread / MaxUnread {
 		c := Caller{Key: fmt.Sprint(i)}
 		for range 2 {
 			release, err := l.Answer(c, MaxUnread/2)
@@ -279,7 +279,7 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 		}
 	}
 	_, err = l.Answer(Caller{Key: "another"}, MinUnread)
-	wantExceeded(t, err, "unread response bytes on this node", MaxAllUnread)
+	wantExceeded(t, err, "unread response bytes on this node", maxAllUnread)
 	for _, release := range all {
 		release()
 		release() // once is enough

@@ -17,7 +17,7 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 		return c.denied(string(RoleMember), "")
 	}
 	for _, g := range c.Grants {
-		if g.Covers(sel, priority) {
+		if g.covers(sel, priority) {
 			return nil
 		}
 	}
@@ -29,7 +29,7 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 			reason = fmt.Sprintf("add {%s, roles: [mesh.member], member: %s, scopes: [%q]} to access.grants", c.entry, c.Member, clipName(id))
 		}
 	}
-	if slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Covers(sel, -core.MaxPriority) }) {
+	if slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.covers(sel, -core.MaxPriority) }) {
 		reason = "this member's grants allow only a lower priority; use one, or raise maxPriority in access.grants"
 	}
 	return c.denied(fmt.Sprintf("a grant for %s at priority %d", describe(sel), priority), reason)

@@ -59,7 +59,7 @@ func TestAMemberMayLeadWhateverItMayBeElectedFor(t *testing.T) {
 		for range 20 {
 			g, sel := drawGrant(t), drawSelector(t)
 			repeat(t, g, sel)
-			if !g.Covers(sel, g.MaxPriority) {
+			if !g.covers(sel, g.MaxPriority) {
 				continue
 			}
 			for _, spec := range scopes {

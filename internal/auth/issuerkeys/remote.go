@@ -25,8 +25,8 @@ import (
 const (
 	// RefreshEvery is how often keys are fetched although no token asks for them.
 	RefreshEvery = watched.DefaultMaxAge
-	// OldAfter is the age from which keys that cannot be fetched are a problem. A refused key set is a problem at once.
-	OldAfter = 3 * RefreshEvery
+	// oldAfter is the age from which keys that cannot be fetched are a problem. A refused key set is a problem at once.
+	oldAfter = 3 * RefreshEvery
 	// fetchTimeout bounds one fetch with its discovery, and a caller's wait for one.
 	fetchTimeout = watched.DefaultFetchTimeout
 	// maxWaiting limits the callers that wait for one issuer.
@@ -251,7 +251,7 @@ func (r *Remote) Problems(setting string) (all []trust.Problem) {
 	switch {
 	case r.Keys() == nil:
 		all = trust.Report(trust.KeysMissing, setting, cmp.Or(r.fetchErr, errors.New("the first fetch has not ended yet")))
-	case r.refused, r.fetchErr != nil && time.Since(r.fetched).Abs() >= OldAfter:
+	case r.refused, r.fetchErr != nil && time.Since(r.fetched).Abs() >= oldAfter:
 		all = trust.Report(trust.KeysOld, setting, fmt.Errorf("last fetched at %s: %w", r.fetched.UTC().Format(time.RFC3339), r.fetchErr))
 	default:
 		all = trust.Report(trust.FetchFailing, setting, r.fetchErr)

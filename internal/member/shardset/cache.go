@@ -88,12 +88,12 @@ func (c *Cache) rebuild(scopes []*logpb.Scope) {
 	}
 	c.outdated = map[string]bool{}
 	for name, indexes := range members {
-		set := make([]Declared, len(indexes))
+		set := make([]declared, len(indexes))
 		for n, i := range indexes {
 			scope := scopes[i]
-			set[n] = Declared{scope.Spec.Id, scope.Spec.Labels[LabelCount], scope.OnDemand || scope.DeclaredBy != ""}
+			set[n] = declared{scope.Spec.Id, scope.Spec.Labels[LabelCount], scope.OnDemand || scope.DeclaredBy != ""}
 		}
-		s := Summarize(set)
+		s := summarize(set)
 		if c.sets[name] = s; Unlabelled(s) && s.Scopes != extent(s.Ranges) {
 			c.outdated[name] = true // the count rises if the configuration takes a stray over, and no record shows that
 		}

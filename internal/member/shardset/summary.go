@@ -48,8 +48,8 @@ func split(scope string) (name, shard string, ok bool) {
 	return strings.Cut(rest, "/")
 }
 
-// Declared is a declared scope below the prefix of a set.
-type Declared struct {
+// declared is a declared scope below the prefix of a set.
+type declared struct {
 	ID       string
 	Label    string // the value of [LabelCount]
 	ByMember bool   // a member has declared it, and neither the nodes' configuration nor an administrator
@@ -71,8 +71,8 @@ func StatedCount(scope, label string) int {
 	return 0
 }
 
-// Summarize describes the scopes of one set, which may be in any order.
-func Summarize(scopes []Declared) *controlpb.ShardSummary {
+// summarize describes the scopes of one set, which may be in any order.
+func summarize(scopes []declared) *controlpb.ShardSummary {
 	numbers := make([]uint32, 0, len(scopes))
 	first, byMember := map[int]string{}, map[uint32]bool{} // by stated count; by shard
 	for _, scope := range scopes {

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// MaxWatched is how many connections a shared witness serves at once.
-	MaxWatched = 4096
+	// maxWatched is how many connections a shared witness serves at once.
+	maxWatched = 4096
 	// exitWithin is how long after its socket has closed a process may take to exit. One that lives on has closed the
 	// socket itself or has called exec, and is forgotten.
 	exitWithin = time.Minute
@@ -80,7 +80,7 @@ func (s *Server) Serve(ctx context.Context, l *Listener) {
 	defer serving.Wait()
 	defer func() { _ = l.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = l.SetDeadline(time.Now()) })()
-	slots := make(chan struct{}, MaxWatched)
+	slots := make(chan struct{}, maxWatched)
 	for {
 		conn, err := l.AcceptUnix()
 		if err != nil { // such as too many open files
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, l *Listener) {
 				s.serve(ctx, conn, nil)
 			})
 		default:
-			refuse(conn, fmt.Errorf("this witness already watches %d processes; start another one on another socket", MaxWatched))
+			refuse(conn, fmt.Errorf("this witness already watches %d processes; start another one on another socket", maxWatched))
 			_ = conn.Close()
 		}
 	}

@@ -43,14 +43,14 @@ func TestSplitBrainRecordsWarn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line.Level != "WARN" || line.Msg != "split brain" || line.Alarm != registry.SplitBrainTwoClaimants || line.Scope != "job" || line.Leader != "two" ||
-		line.CorrelationID != "cause" || line.Runbook != SplitBrainRunbook {
+		line.CorrelationID != "cause" || line.Runbook != splitBrainRunbook {
 		t.Errorf("%+v", line)
 	}
 }
 
 // The page that lines point to tells of every reason that is counted.
 func TestTheRunbookTellsOfEveryReason(t *testing.T) {
-	page, err := os.ReadFile("../../../" + SplitBrainRunbook)
+	page, err := os.ReadFile("../../../" + splitBrainRunbook)
 	if err != nil {
 		t.Fatal(err)
 	}

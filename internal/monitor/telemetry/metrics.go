@@ -26,24 +26,24 @@ import (
 const (
 	APISSE  = "sse"
 	APIGRPC = "grpc"
-	APIHTTP = "http" // all but streams
+	apiHTTP = "http" // all but streams
 )
 
 // Split brains that a node sees in the records itself. They must never happen.
 const (
-	SplitElectedWhileLed = "elected-while-led" // a scope got a leader before the last leadership had ended
-	SplitFenceNotRaised  = "fence-not-raised"  // a scope was led with a fence not above an earlier one
+	splitElectedWhileLed = "elected-while-led" // a scope got a leader before the last leadership had ended
+	splitFenceNotRaised  = "fence-not-raised"  // a scope was led with a fence not above an earlier one
 )
 
 // splitReasons are those, and what the registrar finds by comparing claims and gossip with the log.
-var splitReasons = []string{SplitElectedWhileLed, SplitFenceNotRaised,
+var splitReasons = []string{splitElectedWhileLed, splitFenceNotRaised,
 	registry.SplitBrainTwoClaimants, registry.SplitBrainUnknownClaimant, registry.SplitBrainLeaderGone, registry.SplitBrainSetBack}
 
 // outcomes of a keepalive.
 var outcomes = []string{"sent", "acknowledged"}
 
-// SplitBrainRunbook is what to do about each of them: a page of this project.
-const SplitBrainRunbook = "docs/runbooks/split-brain.md"
+// splitBrainRunbook is what to do about each of them: a page of this project.
+const splitBrainRunbook = "docs/runbooks/split-brain.md"
 
 // Options settle what metrics tell.
 type Options struct {
@@ -108,7 +108,7 @@ func NewMetrics(o Options) *Metrics {
 	}
 	auto := promauto.With(m.registry)
 	m.countRecords()
-	m.splitBrain = m.counters("split_brain_total", "Signs that two members may have acted as leader of one scope. See "+SplitBrainRunbook+".", label{"reason", splitReasons})
+	m.splitBrain = m.counters("split_brain_total", "Signs that two members may have acted as leader of one scope. See "+splitBrainRunbook+".", label{"reason", splitReasons})
 	m.commands = m.counters("commands_total", "Write requests that this node answered, by result code.", label{"code", codes})
 	m.keepalives = m.counters("keepalives_total", "Keepalives of this node's own member.", label{"outcome", outcomes})
 	api, protocol := label{"api", []string{APISSE, APIGRPC}}, label{"protocol", []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}}
@@ -120,7 +120,7 @@ func NewMetrics(o Options) *Metrics {
 	m.refused = m.counters("streams_refused_total", "Event streams refused because too many were open.", api)
 	m.requests = m.counters("http_requests_total", "HTTP requests answered, by route and status code.", label{name: "route"}, label{name: "status"})
 	m.turnedAway = m.counters("requests_refused_total", "Requests refused by authentication, authorization, rate limits or overload protection.",
-		label{"api", []string{APIHTTP, APIGRPC}}, label{"reason", []string{"unauthenticated", "forbidden", "rate", "busy"}})
+		label{"api", []string{apiHTTP, APIGRPC}}, label{"reason", []string{"unauthenticated", "forbidden", "rate", "busy"}})
 	m.badConfig = auto.NewGauge(prometheus.GaugeOpts(opts("config_reload_failing",
 		"1 if the node refused its configuration at the last reload, and keeps its previous settings. The node's log says why.")))
 	m.lines = newLines(o.Logger)

@@ -166,7 +166,7 @@ func (m *Metrics) alarm(level slog.Level, reason string, r *core.Record) {
 		m.splitBrain.WithLabelValues(reason).Inc()
 		m.health.SplitBrain(reason, r)
 	}
-	more := []slog.Attr{slog.String("alarm", reason), slog.String("runbook", SplitBrainRunbook)}
+	more := []slog.Attr{slog.String("alarm", reason), slog.String("runbook", splitBrainRunbook)}
 	if reason == registry.SplitBrainSetBack {
 		more = append(more, slog.String("command", "leaderd fence jump"))
 	}
@@ -184,9 +184,9 @@ func (m *Metrics) RollbackSeen(member string, led core.Claim, evidence string) {
 func (m *Metrics) elected(p *past, r *core.Record) {
 	switch {
 	case p.led:
-		m.alarm(slog.LevelError, SplitElectedWhileLed, r)
+		m.alarm(slog.LevelError, splitElectedWhileLed, r)
 	case r.Fence <= p.fence:
-		m.alarm(slog.LevelError, SplitFenceNotRaised, r)
+		m.alarm(slog.LevelError, splitFenceNotRaised, r)
 	}
 	unled, timed := p.unled(r)
 	timed = timed && !m.history.waiting

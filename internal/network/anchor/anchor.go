@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// In reports whether the root of a verified chain is in roots. It ignores expiry, and usually verifies no signature.
-func In(chain []*x509.Certificate, roots *x509.CertPool) bool {
+// in reports whether the root of a verified chain is in roots. It ignores expiry, and usually verifies no signature.
+func in(chain []*x509.Certificate, roots *x509.CertPool) bool {
 	root := chain[len(chain)-1]
 	found := verify(root, roots, nil, root.NotBefore)
 	return len(found) > 0 && len(found[0]) == 1
@@ -22,7 +22,7 @@ func Covers(roots *x509.CertPool, ca *x509.Certificate) bool {
 
 // Chains returns the chains from a connection's verified certificate to roots. It returns none if its CA was removed.
 func Chains(state *tls.ConnectionState, roots *x509.CertPool) [][]*x509.Certificate {
-	kept := slices.DeleteFunc(slices.Clone(state.VerifiedChains), func(chain []*x509.Certificate) bool { return !In(chain, roots) })
+	kept := slices.DeleteFunc(slices.Clone(state.VerifiedChains), func(chain []*x509.Certificate) bool { return !in(chain, roots) })
 	if len(kept) > 0 || len(state.VerifiedChains) == 0 {
 		return kept
 	}

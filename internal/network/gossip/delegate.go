@@ -47,8 +47,8 @@ func (d delegate) NotifyAlive(n *memberlist.Node) (err error) {
 
 // NotifyMerge refuses a full exchange with another cluster.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
-	if len(nodes) > 2*MaxMembers {
-		return fmt.Errorf("it knows %d members, but the limit is %d", len(nodes), MaxMembers)
+	if len(nodes) > 2*maxMembers {
+		return fmt.Errorf("it knows %d members, but the limit is %d", len(nodes), maxMembers)
 	}
 	for _, n := range nodes {
 		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.ClusterID {

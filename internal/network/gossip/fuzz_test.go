@@ -55,7 +55,7 @@ func FuzzPacket(f *testing.F) {
 			return
 		}
 		network.packets <- &memberlist.Packet{Buf: labelled(demoLabel, data), From: &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9}, Timestamp: time.Now()}
-		if n := len(g.Peers()); n > MaxMembers {
+		if n := len(g.Peers()); n > maxMembers {
 			t.Fatalf("%d members", n)
 		}
 	})
@@ -83,7 +83,7 @@ func FuzzStream(f *testing.F) {
 			_ = ours.Close()
 		}()
 		_, _ = io.Copy(io.Discard, ours)
-		if n := len(g.Peers()); n > MaxMembers {
+		if n := len(g.Peers()); n > maxMembers {
 			t.Fatalf("%d members", n)
 		}
 	})

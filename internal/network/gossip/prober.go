@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// MaxWatched is how many members are probed in one period; more take turns.
-	MaxWatched = 64
+	// maxWatched is how many members are probed in one period; more take turns.
+	maxWatched = 64
 	// watchRefresh is how often it is asked whom to watch. Suspects that are not watched are
 	// probed then, maxSuspects of them, so that it is noticed when they answer. Where everything
 	// is slow all seem suspect, and haste would only make it slower.
@@ -93,7 +93,7 @@ func (p *prober) askWatched(wanted []string) {
 	if len(watched) == 0 {
 		return
 	}
-	for range min(len(watched), MaxWatched) {
+	for range min(len(watched), maxWatched) {
 		p.turn = (p.turn + 1) % len(watched)
 		p.ask(watched[p.turn], p.probed[watched[p.turn].id])
 	}

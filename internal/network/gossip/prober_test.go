@@ -192,7 +192,7 @@ func TestManySuspectsAreAskedInTurn(t *testing.T) {
 func TestProbesAreBounded(t *testing.T) {
 	r := newRegister(t)
 	var all []string
-	for i := range 3 * MaxWatched {
+	for i := range 3 * maxWatched {
 		id := fmt.Sprintf("m%03d", i)
 		all = append(all, id)
 		r.joined(id, "h:1", profileOf(1))
@@ -209,7 +209,7 @@ func TestProbesAreBounded(t *testing.T) {
 			if x.id == "me" {
 				rounds++
 			}
-			if seen[x.id]++; len(seen) > 3*MaxWatched {
+			if seen[x.id]++; len(seen) > 3*maxWatched {
 				cancel()
 			}
 			return nil
@@ -222,7 +222,7 @@ func TestProbesAreBounded(t *testing.T) {
 			total += n
 		}
 	}
-	if total > rounds*MaxWatched+MaxWatched {
+	if total > rounds*maxWatched+maxWatched {
 		t.Errorf("%d probes in %d rounds", total, rounds)
 	}
 }

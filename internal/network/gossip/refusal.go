@@ -11,7 +11,7 @@ type Refusals struct {
 	Label     uint64 // labelled for another cluster, or not gossip at all
 	Cluster   uint64 // a member that names another cluster
 	Metadata  uint64 // a member whose name, address or profile is invalid
-	Full      uint64 // a new member when MaxMembers are known
+	Full      uint64 // a new member when maxMembers are known
 	Ended     uint64 // a delayed packet from a member that has left
 	Malformed uint64 // a message that cannot be decoded
 	Busy      uint64 // a connection that displaced another because all connection slots were in use

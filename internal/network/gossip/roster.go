@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// MaxMembers is the most members a node knows, gone ones among them.
-	MaxMembers = core.MaxGossipMembers
+	// maxMembers is the most members a node knows, gone ones among them.
+	maxMembers = core.MaxGossipMembers
 	// keepGone is how long one that is gone is remembered.
 	keepGone = 10 * time.Minute
 	// gossipToGone is how long one that is gone is still told of it, so that it can
@@ -63,7 +63,7 @@ func newRoster(o *Options, c *counts, now func() time.Time) *roster {
 
 var (
 	errCluster = errors.New("it belongs to another cluster")
-	errFull    = fmt.Errorf("the limit of %d members is reached", MaxMembers)
+	errFull    = fmt.Errorf("the limit of %d members is reached", maxMembers)
 	errEnded   = errors.New("this incarnation of the member has already left")
 )
 
@@ -75,11 +75,11 @@ func (r *roster) admit(id string, p *nodepb.Profile) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec, known := r.records[id]
-	if !known && len(r.records) >= MaxMembers {
+	if !known && len(r.records) >= maxMembers {
 		r.forget(2 * gossipToGone)
 	}
 	switch {
-	case !known && len(r.records) >= MaxMembers:
+	case !known && len(r.records) >= maxMembers:
 		return errFull
 	case !known || rec.Profile.Life != p.Life:
 	case rec.Health == core.HealthLeft:

@@ -103,7 +103,7 @@ func TestFarewell(t *testing.T) {
 
 func TestRosterIsBounded(t *testing.T) {
 	r := newRegister(t)
-	for i := range MaxMembers {
+	for i := range maxMembers {
 		id := fmt.Sprint("m", i)
 		if err := r.admit(id, profileOf(1)); err != nil {
 			t.Fatal(err)
@@ -120,7 +120,7 @@ func TestRosterIsBounded(t *testing.T) {
 	r.gone("m5")
 	r.gone("m5")
 	r.suspect("m6", 1)
-	if c := r.census(); c[core.HealthAlive] != MaxMembers-2 || c[core.HealthSuspect] != 1 || c[core.HealthDead] != 1 {
+	if c := r.census(); c[core.HealthAlive] != maxMembers-2 || c[core.HealthSuspect] != 1 || c[core.HealthDead] != 1 {
 		t.Errorf("%v", c)
 	}
 	r.told()

@@ -11,7 +11,7 @@ import (
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Dialer returns a dialer that calls [Contact.Connected] and [Contact.Observe].
+// Dialer returns a dialer that calls [Contact.connected] and [Contact.Observe].
 func (c *Contact) Dialer(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := c.Timed(dial)(ctx, network, address)
@@ -22,13 +22,13 @@ func (c *Contact) Dialer(dial dialFunc) dialFunc {
 	}
 }
 
-// Timed returns a dialer that only calls [Contact.Connected]. gRPC sets its socket options only on a plain TCP connection.
+// Timed returns a dialer that only calls [Contact.connected]. gRPC sets its socket options only on a plain TCP connection.
 func (c *Contact) Timed(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		began := time.Now()
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			c.Connected(began)
+			c.connected(began)
 		}
 		return conn, err
 	}

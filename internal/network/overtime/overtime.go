@@ -41,9 +41,9 @@ func NewContact() *Contact {
 // Heard reports that something has arrived from the registry.
 func (c *Contact) Heard() { c.expect(Silence) }
 
-// Connected reports a handshake that began at a time. The kernel of a server that hangs completes those too, so a handshake shows
+// connected reports a handshake that began at a time. The kernel of a server that hangs completes those too, so a handshake shows
 // only how far away the next answer is.
-func (c *Contact) Connected(began time.Time) { c.expect(min(3*time.Since(began), Silence)) }
+func (c *Contact) connected(began time.Time) { c.expect(min(3*time.Since(began), Silence)) }
 
 // SetFailing reports whether requests fail. Meanwhile nothing counts as an answer.
 func (c *Contact) SetFailing(failing bool) {

@@ -27,8 +27,8 @@ func TestOvertimeLastsWhileTheRegistryAnswers(t *testing.T) {
 		"answering":               {read, 99, timeout + Limit},
 		"falling silent":          {read, 5, 5*roundTrip + Silence},
 		"failing":                 {func(c *Contact) { c.SetFailing(true); read(c) }, 99, timeout},
-		"only its kernel accepts": {func(c *Contact) { c.Connected(time.Now()) }, 99, timeout},
-		"far handshakes":          {func(c *Contact) { c.Connected(time.Now().Add(-roundTrip)) }, 4, 4*roundTrip + Silence},
+		"only its kernel accepts": {func(c *Contact) { c.connected(time.Now()) }, 99, timeout},
+		"far handshakes":          {func(c *Contact) { c.connected(time.Now().Add(-roundTrip)) }, 4, 4*roundTrip + Silence},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, began := NewContact(), time.Now()

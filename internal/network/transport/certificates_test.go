@@ -186,7 +186,7 @@ func TestOptionalListenersAdmitProbesButNoBadCertificate(t *testing.T) {
 	if clientErr != nil || serverErr != nil {
 		t.Fatal(clientErr, serverErr)
 	}
-	if _, err := PeerIdentity(seen); !errors.Is(err, ErrNoCertificate) {
+	if _, err := PeerIdentity(seen); !errors.Is(err, errNoCertificate) {
 		t.Errorf("a probe is %v", err)
 	}
 	if seen.NegotiatedProtocol != "http/1.1" {

@@ -183,8 +183,8 @@ func NewGRPCFront(o FrontOptions, options ...grpc.ServerOption) *GRPCFront {
 		grpc.MaxHeaderListSize(uint32(headerReach * l.HeaderBytes)), //nolint:gosec // validated
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connectionWindow),
 		grpc.ReadBufferSize(0), // TLS has a buffer already
-		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: l.UnusedTimeout, Time: ServerPing, Timeout: ServerPing}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: PingInterval / 2, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: l.UnusedTimeout, Time: serverPingEvery, Timeout: serverPingEvery}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingInterval / 2, PermitWithoutStream: true}),
 		grpc.ChainUnaryInterceptor(l.enterUnary), grpc.ChainStreamInterceptor(l.enterStream),
 	}, options...)
 	f.server = grpc.NewServer(all...)

@@ -276,7 +276,7 @@ func TestAnErrorHasItsDetails(t *testing.T) {
 	})
 }
 
-// callerIdentity tells whom a grpc call comes from. ErrNoCertificate when the
+// callerIdentity tells whom a grpc call comes from. errNoCertificate when the
 // caller's connection is encrypted but shows no certificate.
 func callerIdentity(ctx context.Context) (Identity, error) {
 	caller, ok := peer.FromContext(ctx)

@@ -67,14 +67,14 @@ func (i Identity) uri() *url.URL {
 // URI is the identity as a SPIFFE id.
 func (i Identity) URI() string { return i.uri().String() }
 
-// ErrNoCertificate means that the peer presented no certificate.
-var ErrNoCertificate = errors.New("no certificate was presented")
+// errNoCertificate means that the peer presented no certificate.
+var errNoCertificate = errors.New("no certificate was presented")
 
 // PeerIdentity tells whom the other end of a TLS connection is. Only a verified
-// chain counts. ErrNoCertificate when there is none.
+// chain counts. errNoCertificate when there is none.
 func PeerIdentity(state tls.ConnectionState) (Identity, error) {
 	if len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 0 {
-		return Identity{}, ErrNoCertificate
+		return Identity{}, errNoCertificate
 	}
 	return IdentityOf(state.VerifiedChains[0][0])
 }

@@ -43,7 +43,7 @@ func TestPeerIdentityTrustsOnlyAVerifiedChain(t *testing.T) {
 		t.Fatal(err)
 	}
 	cert := leafOf(t, pair)
-	if _, err := PeerIdentity(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}); !errors.Is(err, ErrNoCertificate) {
+	if _, err := PeerIdentity(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}); !errors.Is(err, errNoCertificate) {
 		t.Errorf("have %v", err)
 	}
 }

@@ -24,8 +24,8 @@ func fromProtobuf(body []byte, convert func(message) object) (object, error) {
 	return o, nil
 }
 
-// LeaseFromProtobuf decodes a Lease in the Kubernetes protobuf encoding, and returns it as decoded JSON.
-func LeaseFromProtobuf(body []byte) (map[string]any, error) {
+// leaseFromProtobuf decodes a Lease in the Kubernetes protobuf encoding, and returns it as decoded JSON.
+func leaseFromProtobuf(body []byte) (map[string]any, error) {
 	return fromProtobuf(body, func(m message) object {
 		return object{"metadata": metadataFromProtobuf(m.message(1)), "spec": specFromProtobuf(m.message(2))}
 	})

@@ -143,7 +143,7 @@ func (c *current) unwritten(since time.Time) *lease {
 	if c.held() {
 		labels = c.session.Labels
 	}
-	if json.Unmarshal(MetadataInLabels(labels), &l.Metadata) != nil {
+	if json.Unmarshal(metadataInLabels(labels), &l.Metadata) != nil {
 		l.Metadata = objectMeta{}
 	}
 	l.Metadata.Namespace, l.Metadata.Name = splitScope(c.scope)
@@ -162,15 +162,15 @@ func freeSpec(created int64, since time.Time) (seconds int64, renewed time.Time)
 	return seconds, since.Add(-time.Duration(seconds) * time.Second)
 }
 
-// MetadataLabel, followed by 0, 1, 2 and so on, names the labels that store the metadata of a Lease before protocol 4,
+// metadataLabel, followed by 0, 1, 2 and so on, names the labels that store the metadata of a Lease before protocol 4,
 // as base64 of its JSON.
-const MetadataLabel = "metadata."
+const metadataLabel = "metadata."
 
-// MetadataInLabels returns the JSON that the labels named by [MetadataLabel] store, or nil.
-func MetadataInLabels(labels map[string]string) []byte {
+// metadataInLabels returns the JSON that the labels named by [metadataLabel] store, or nil.
+func metadataInLabels(labels map[string]string) []byte {
 	var text strings.Builder
-	for i := 0; labels[MetadataLabel+strconv.Itoa(i)] != ""; i++ {
-		text.WriteString(labels[MetadataLabel+strconv.Itoa(i)])
+	for i := 0; labels[metadataLabel+strconv.Itoa(i)] != ""; i++ {
+		text.WriteString(labels[metadataLabel+strconv.Itoa(i)])
 	}
 	data, err := base64.RawStdEncoding.DecodeString(text.String())
 	if err != nil {

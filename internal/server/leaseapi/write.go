@@ -62,7 +62,7 @@ func (w *writeRequest) decode(body []byte) (err error) {
 		}
 		return w.parseOptions()
 	}
-	o, err := decodeBody(w.Request, body, LeaseFromProtobuf)
+	o, err := decodeBody(w.Request, body, leaseFromProtobuf)
 	if err = cmp.Or(err, w.parseOptions()); err != nil {
 		return err
 	}

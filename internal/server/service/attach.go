@@ -34,8 +34,8 @@ import (
 const (
 	// MaxStreamSessions bounds the live sessions of one stream.
 	MaxStreamSessions = 8
-	// MaxStreamCommands bounds the requests of one stream that have no reply yet.
-	MaxStreamCommands = 64
+	// maxStreamCommands bounds the requests of one stream that have no reply yet.
+	maxStreamCommands = 64
 	// MaxStreamMessages bounds the keepalives, and the repeated or refused requests, of one stream in a second: what
 	// eight sessions of the shortest TTL send, with some room. Other requests count against their caller's rate.
 	MaxStreamMessages = 500
@@ -307,7 +307,7 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 // command passes a request on, once while it is under way.
 func (a *attached) command(id string, m core.MemberMessage) error {
 	if !a.begin(id) {
-		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests on this stream are still unanswered; this one was not executed, retry later", MaxStreamCommands)})
+		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests on this stream are still unanswered; this one was not executed, retry later", maxStreamCommands)})
 	}
 	a.service.complete(m.Command, a.caller())
 	if err := a.service.checkShare(m.Command); err != nil {

@@ -20,7 +20,7 @@ import (
 
 // The default and the maximum number of records that ReadAudit returns.
 const (
-	DefaultAuditRecords = 100
+	defaultAuditRecords = 100
 	MaxAuditRecords     = 1000
 )
 
@@ -71,7 +71,7 @@ func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (
 // AuditQuery validates a request.
 func AuditQuery(r *controlpb.ReadAuditRequest) (q auditquery.Query, err error) {
 	q = auditquery.Query{
-		After: r.GetAfter(), Before: math.MaxUint64, Descending: r.After == nil, Limit: DefaultAuditRecords,
+		After: r.GetAfter(), Before: math.MaxUint64, Descending: r.After == nil, Limit: defaultAuditRecords,
 		Scope: r.GetScope(), CorrelationID: r.GetCorrelationId(),
 	}
 	if q.Scope != "" {

@@ -23,7 +23,7 @@ import (
 
 // ServerOptions are what a grpc server needs before Register.
 func (s *Server) ServerOptions() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.ForceServerCodecV2(NewCodec())}
+	return []grpc.ServerOption{grpc.ForceServerCodecV2(newCodec())}
 }
 
 // Register adds the API and health to server.

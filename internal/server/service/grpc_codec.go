@@ -33,8 +33,8 @@ func encodeReply(reply proto.Message, caller access.Caller, limiter *access.Limi
 // codec is that of Protocol Buffers, and passes on what is encoded already.
 type codec struct{ encoding.CodecV2 }
 
-// NewCodec returns the codec of the gRPC server.
-func NewCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(encodingproto.Name)} }
+// newCodec returns the codec of the gRPC server.
+func newCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(encodingproto.Name)} }
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if encoded, is := v.(mem.Buffer); is {

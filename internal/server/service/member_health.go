@@ -21,7 +21,7 @@ func memberHealth(g *registry.Registry, member, gossip string) string {
 	case gossip != "" && (len(sessions) == 0 || gossip != core.HealthAlive.String()):
 		return gossip
 	case len(sessions) == 0:
-		return StatusUnknown
+		return statusUnknown
 	}
 	for _, id := range sessions {
 		if session, _ := g.Session(id); sessionHealth(session) == core.HealthAlive {

@@ -14,8 +14,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// StatusUnknown is the status of a member that has no session and that gossip does not know.
-const StatusUnknown = "unknown"
+// statusUnknown is the status of a member that has no session and that gossip does not know.
+const statusUnknown = "unknown"
 
 // ListPeers returns the members that gossip or the registry knows.
 func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {

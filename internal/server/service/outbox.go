@@ -12,7 +12,7 @@ import (
 )
 
 // maxReplies bounds the replies and views that wait for a member to read.
-const maxReplies = 4 * MaxStreamCommands
+const maxReplies = 4 * maxStreamCommands
 
 // outbox is what waits to be sent to an attached member, and what of it is under way. It is
 // Bounded however slowly the member reads: of acknowledgements only the latest of each
@@ -130,7 +130,7 @@ func date(v *core.View, expiresAt func(core.SessionID) int64) {
 func (o *outbox) begin(id string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.underWay[id] && len(o.underWay) < MaxStreamCommands {
+	if !o.underWay[id] && len(o.underWay) < maxStreamCommands {
 		o.underWay[id] = true
 		o.begun++
 	}

@@ -10,7 +10,7 @@ import (
 // Requests without a reply are bounded, and a repeated one counts once.
 func TestRequestsUnderWayAreBounded(t *testing.T) {
 	o := newOutbox(nil)
-	for i := range MaxStreamCommands {
+	for i := range maxStreamCommands {
 		for range 2 { // told again
 			if !o.begin(fmt.Sprint(i)) {
 				t.Fatalf("request %d was not let through", i)

@@ -13,15 +13,15 @@ import (
 // What an upgrade to this release's protocol does to a copy.
 const (
 	CopyContinues = "continues"
-	CopyMayStop   = "may stop"
-	CopyStops     = "stops"
+	copyMayStop   = "may stop"
+	copyStops     = "stops"
 )
 
 // CopyVersion describes the copy behind a session in direct mode.
 type CopyVersion struct {
 	Name    string   `json:"name"`
 	Version string   `json:"version"`
-	Upgrade string   `json:"upgrade"` // [CopyContinues], [CopyMayStop] or [CopyStops]
+	Upgrade string   `json:"upgrade"` // [CopyContinues], [copyMayStop] or [copyStops]
 	Leads   int      `json:"leads"`
 	Jobs    []string `json:"jobs"` // the scopes in which it has a run in progress
 }
@@ -58,8 +58,8 @@ func releaseOf(labels map[string]string, to uint32) (version, upgrade string) {
 	case protocol >= to:
 		return version, CopyContinues
 	case protocol == 0 && len(labels) >= core.MaxLabels:
-		return version, CopyMayStop
+		return version, copyMayStop
 	default:
-		return version, CopyStops
+		return version, copyStops
 	}
 }

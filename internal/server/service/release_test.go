@@ -18,10 +18,10 @@ func TestWhichCopiesAnUpgradeStops(t *testing.T) {
 		to               uint32
 		version, upgrade string
 	}{
-		{nil, 10, "0.5 or earlier", CopyStops},
-		{full, 10, "unknown", CopyMayStop},
+		{nil, 10, "0.5 or earlier", copyStops},
+		{full, 10, "unknown", copyMayStop},
 		{map[string]string{registry.LabelRelease: "10 1.0.0+abc"}, 10, "1.0.0+abc", CopyContinues},
-		{map[string]string{registry.LabelRelease: "10 1.0.0"}, 11, "1.0.0", CopyStops},
+		{map[string]string{registry.LabelRelease: "10 1.0.0"}, 11, "1.0.0", copyStops},
 	} {
 		if version, upgrade := releaseOf(c.labels, c.to); version != c.version || upgrade != c.upgrade {
 			t.Errorf("%v: got %s, %s", c, version, upgrade)

@@ -12,8 +12,8 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Batch bounds what one look at the registry takes and one send covers.
-const Batch = 256
+// batch bounds what one look at the registry takes and one send covers.
+const batch = 256
 
 // DefaultHeartbeat is how often a silent stream asks whether its node can still vouch for its copy.
 const DefaultHeartbeat = 5 * time.Second
@@ -54,7 +54,7 @@ func TellWithKeepalive(ctx context.Context, from Source, stopped <-chan struct{}
 		var items []registry.StreamItem
 		again := heartbeat
 		if ready = ready || Doubt(from) == nil; ready {
-			items, again = from.Poll(sub, Batch)
+			items, again = from.Poll(sub, batch)
 		}
 		if len(items) > 0 {
 			if err := send(items); err != nil {

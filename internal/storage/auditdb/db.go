@@ -24,18 +24,18 @@ const (
 	oldName     = FileName + ".old"
 	damagedName = FileName + ".damaged"
 
-	// DefaultMaxBytes leaves room on a 1 GiB volume for a damaged copy and for the log.
-	DefaultMaxBytes = 384 << 20
+	// defaultMaxBytes leaves room on a 1 GiB volume for a damaged copy and for the log.
+	defaultMaxBytes = 384 << 20
 )
 
-// ErrClosed is returned after [DB.Close].
-var ErrClosed = errors.New("the audit trail is closed")
+// errClosed is returned after [DB.Close].
+var errClosed = errors.New("the audit trail is closed")
 
 // Options are the settings of a [DB].
 type Options struct {
 	// Dir is an existing directory that only this process writes to.
 	Dir string
-	// MaxBytes limits the size of the file; 0 selects [DefaultMaxBytes].
+	// MaxBytes limits the size of the file; 0 selects [defaultMaxBytes].
 	MaxBytes int64
 	// MaxAge is the age at which [DB.Run] drops a record. If it is not positive, age does not matter.
 	MaxAge time.Duration
@@ -63,7 +63,7 @@ type DB struct {
 // Open opens the trail in a directory, or creates it. It fails only if a newer build wrote the file. A damaged file is
 // replaced, and a file that cannot be opened is tried again on every write.
 func Open(o Options) (*DB, error) {
-	o.MaxBytes = min(cmp.Or(o.MaxBytes, DefaultMaxBytes), math.MaxInt/2) // bbolt maps the whole file into memory
+	o.MaxBytes = min(cmp.Or(o.MaxBytes, defaultMaxBytes), math.MaxInt/2) // bbolt maps the whole file into memory
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("file", filepath.Join(o.Dir, FileName))
 	if o.space == nil {
 		o.space = diskSpace
@@ -84,7 +84,7 @@ func (d *DB) path(name string) string { return filepath.Join(d.o.Dir, name) }
 // open opens the file unless it is open, and resumes copying an old file. The caller holds mu.
 func (d *DB) open() error {
 	if d.closed {
-		return ErrClosed
+		return errClosed
 	}
 	if d.file != nil {
 		return nil
@@ -139,7 +139,7 @@ func (d *DB) write(change func() error) error {
 // read calls look with the current state. If look finds damage, read replaces the file and returns the error.
 func (d *DB) read(look func(view) error) error {
 	d.mu.RLock()
-	f, err := d.file, ErrClosed
+	f, err := d.file, errClosed
 	switch {
 	case f != nil:
 		err = look(f.view)
@@ -158,7 +158,7 @@ func (d *DB) read(look func(view) error) error {
 }
 
 func (d *DB) report(err error) {
-	if err != nil && !errors.Is(err, ErrClosed) {
+	if err != nil && !errors.Is(err, errClosed) {
 		d.failures.Do(func() {
 			d.o.Logger.Error("cannot write the audit trail; the node continues and refills the gap later", "error", err)
 		})

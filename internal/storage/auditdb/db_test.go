@@ -120,7 +120,7 @@ func TestAppendRefusesRecordsThatAreNotConsecutive(t *testing.T) {
 		}
 	}
 	must(t, d.Close())
-	if err := d.Append(all); !errors.Is(err, ErrClosed) {
+	if err := d.Append(all); !errors.Is(err, errClosed) {
 		t.Errorf("a closed trail returned %v", err)
 	}
 }

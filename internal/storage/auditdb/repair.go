@@ -101,7 +101,7 @@ func (d *DB) copyRecords(s *salvage, found sweep) error {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.copying != s {
-			return ErrClosed
+			return errClosed
 		}
 		if err := d.open(); err != nil || len(batch) == 0 {
 			return err

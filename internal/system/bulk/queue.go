@@ -34,8 +34,8 @@ const (
 func (c Class) String() string { return [classes]string{"lists", "events", "routes", "status"}[c] }
 
 const (
-	// MaxWaiting limits the waiting calls of one class. Streams have their own limit, and each waits at most once.
-	MaxWaiting = 4096
+	// maxWaiting limits the waiting calls of one class. Streams have their own limit, and each waits at most once.
+	maxWaiting = 4096
 	// newFlows is how many callers a class remembers before it forgets the idle ones.
 	newFlows = 4096
 	// quantum is how long a class works before other goroutines run. Otherwise short turns would never find the seat taken
@@ -110,7 +110,7 @@ func (q *Queue) join(class Class, caller string, ticket uint64, refusable bool) 
 		l.forgetIdle()
 		f = &flow{caller: caller}
 	}
-	if refusable && len(f.waiting) >= MaxWaiting-l.waiting {
+	if refusable && len(f.waiting) >= maxWaiting-l.waiting {
 		l.dropped++
 		return nil
 	}

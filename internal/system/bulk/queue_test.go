@@ -117,10 +117,10 @@ func TestOneCallerCannotFillTheQueue(t *testing.T) {
 	q := New(2)
 	for _, caller := range []string{"first", "second", "third"} {
 		places := 0
-		for places <= MaxWaiting && q.join(Lists, caller, 0, true) != nil {
+		for places <= maxWaiting && q.join(Lists, caller, 0, true) != nil {
 			places++
 		}
-		if places < MaxWaiting/8 || places > MaxWaiting/2+1 {
+		if places < maxWaiting/8 || places > maxWaiting/2+1 {
 			t.Errorf("%s has got %d places", caller, places)
 		}
 	}

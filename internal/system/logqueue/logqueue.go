@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxBytes bounds the estimated memory of the lines in the queue.
-	MaxBytes = 16 << 20
+	// maxBytes bounds the estimated memory of the lines in the queue.
+	maxBytes = 16 << 20
 	// reserveBytes are added for warnings and errors, so that a burst of routine lines cannot displace them.
 	reserveBytes = 1 << 20
 	// lineBytes and attrBytes estimate the memory of a line and of an attribute, without their text.
@@ -97,7 +97,7 @@ type queue struct {
 }
 
 func (q *queue) add(level slog.Level, l line) {
-	limit := int64(MaxBytes)
+	limit := int64(maxBytes)
 	if level >= slog.LevelWarn {
 		limit += reserveBytes
 	}

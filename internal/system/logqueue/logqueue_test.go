@@ -30,7 +30,7 @@ func TestABlockedOutputDropsRoutineLinesFirst(t *testing.T) {
 		out := &output{open: make(chan struct{})}
 		h := New(slog.NewTextHandler(out, nil))
 		logger, filler := slog.New(h), strings.Repeat("x", 64<<10)
-		const lines = 2 * MaxBytes / (64 << 10)
+		const lines = 2 * maxBytes / (64 << 10)
 		for i := range lines {
 			logger.With("n", i).Info("routine", "filler", filler)
 		}

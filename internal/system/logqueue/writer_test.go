@@ -9,7 +9,7 @@ import (
 func TestAWriterKeepsOrderAndItsOwnCopyWhileTheOutputIsBlocked(t *testing.T) {
 	out := &output{open: make(chan struct{})}
 	w := NewWriter(out)
-	for _, text := range []string{"first", strings.Repeat("x", MaxBytes), "second"} {
+	for _, text := range []string{"first", strings.Repeat("x", maxBytes), "second"} {
 		if _, err := fmt.Fprintln(w, text); err != nil { // fmt reuses its buffer
 			t.Fatal(err)
 		}

@@ -9,20 +9,20 @@ import (
 	"testing"
 )
 
-// Env is the environment variable that overrides the default seed. make explore sets it.
-const Env = "LEADERSHIP_TEST_SEED"
+// env is the environment variable that overrides the default seed. make explore sets it.
+const env = "LEADERSHIP_TEST_SEED"
 
 // Get returns the seed for a test, and logs it so that a failure can be repeated.
 func Get(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)
-	if text := os.Getenv(Env); text != "" {
+	if text := os.Getenv(env); text != "" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("%s=%q: want one non-negative integer", Env, text)
+			t.Fatalf("%s=%q: want one non-negative integer", env, text)
 		}
 	}
-	t.Logf("%s=%d", Env, seed)
+	t.Logf("%s=%d", env, seed)
 	return seed
 }
 

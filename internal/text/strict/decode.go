@@ -48,7 +48,7 @@ func (d *decoder) value(n *Node, v reflect.Value, path string, line int) {
 	case v.Type() == reflect.TypeFor[Ignored]():
 	case (n.Kind == Alias || n.Anchored) && !d.AllowAliases:
 		d.problem(n.Line, path, "YAML anchors and aliases are not supported", "repeat the value instead")
-	case n.Kind != Scalar || n.Tag != TagNull:
+	case n.Kind != Scalar || n.Tag != tagNull:
 		d.store(n, v, path)
 	case !d.AllowNull:
 		d.problem(n.Line, path, "has no value", "set one, or omit the key to get the default")
@@ -146,7 +146,7 @@ func (d *decoder) entries(n *Node, v reflect.Value, path string) {
 func (d *decoder) pairs(n *Node, path string, visit func(key, value *Node)) {
 	for i := 0; i+1 < len(n.Content) && !d.stopped(); i += 2 {
 		switch key := n.Content[i]; {
-		case key.Kind != Scalar || key.Tag == TagNull || key.Tag == "!!merge":
+		case key.Kind != Scalar || key.Tag == tagNull || key.Tag == "!!merge":
 			d.problem(key.Line, path, "a key is not plain text", "use key: value")
 		case d.MaxKeyBytes > 0 && len(key.Text) > d.MaxKeyBytes:
 			d.problem(key.Line, path, fmt.Sprintf("a key has %d bytes", len(key.Text)), "use a shorter name")

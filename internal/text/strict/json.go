@@ -108,7 +108,7 @@ func (p *jsonParser) value(depth int) (*Node, error) {
 	}
 	switch token.(type) {
 	case nil:
-		n.Tag = TagNull
+		n.Tag = tagNull
 	case string:
 		n.Tag = TagString
 	case bool:

@@ -24,7 +24,7 @@ const (
 
 // The usual tags of a scalar. JSON values get the tags that YAML would give them.
 const (
-	TagNull   = "!!null"
+	tagNull   = "!!null"
 	TagString = "!!str"
 	TagBool   = "!!bool"
 	TagInt    = "!!int"

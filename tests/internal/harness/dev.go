@@ -40,12 +40,12 @@ func StartDevIn(t testing.TB, dir string, args ...string) *Dev {
 }
 
 // StartDevOf runs leaderd dev as `make run` does, for a user with that home. The programs of
-// that user, see OfUser, find the cluster.
+// that user, see ofUser, find the cluster.
 func StartDevOf(t testing.TB, home string) *Dev {
 	t.Helper()
 	dir := filepath.Join(home, "clone", ".dev")
 	must(t, os.MkdirAll(dir, 0o700))
-	cmd := OfUser(exec.Command(leaderd(), "dev", "--base-port", "0"), home)
+	cmd := ofUser(exec.Command(leaderd(), "dev", "--base-port", "0"), home)
 	cmd.Dir = filepath.Dir(dir)
 	d := startDev(t, dir, cmd)
 	if strings.Contains(d.Output(), "not your default") {
@@ -54,8 +54,8 @@ func StartDevOf(t testing.TB, home string) *Dev {
 	return d
 }
 
-// OfUser has a program run in the home of a user, who names no cluster.
-func OfUser(cmd *exec.Cmd, home string) *exec.Cmd {
+// ofUser has a program run in the home of a user, who names no cluster.
+func ofUser(cmd *exec.Cmd, home string) *exec.Cmd {
 	cmd.Dir = home
 	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME=", "OMNIRELAY_CLUSTER=")
 	return cmd

@@ -116,7 +116,7 @@ func (s *EventSource) connect(ctx context.Context, n *Node) {
 	if s.o.BreakAfter != nil {
 		left = s.o.BreakAfter(lastID != "")
 	}
-	stream.dispatch = func(m Message) {
+	stream.dispatch = func(m message) {
 		s.dispatch(m)
 		left--
 		stream.closed = left == 0
@@ -155,12 +155,12 @@ func (s *EventSource) setRetry(d time.Duration) {
 	s.retry = d
 }
 
-func (s *EventSource) dispatch(m Message) {
+func (s *EventSource) dispatch(m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var e wire.Event
 	err := json.Unmarshal([]byte(m.Data), &e)
-	if err == nil && (e.Kind != m.Type || (e.Kind != core.EventSnapshot.String() && CursorOf(e).String() != m.LastEventID)) {
+	if err == nil && (e.Kind != m.Type || (e.Kind != core.EventSnapshot.String() && cursorOf(e).String() != m.LastEventID)) {
 		err = fmt.Errorf("id %q and type %q do not match", m.LastEventID, m.Type)
 	}
 	if err != nil && s.bad == nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Message is one event that a browser would dispatch.
-type Message struct {
+// message is one event that a browser would dispatch.
+type message struct {
 	Type        string
 	Data        string
 	LastEventID string
@@ -17,7 +17,7 @@ type Message struct {
 // eventStream interprets one response of type text/event-stream as the HTML
 // standard says in "Interpreting an event stream".
 type eventStream struct {
-	dispatch func(Message)
+	dispatch func(message)
 	remember func(lastEventID string)
 	retry    func(time.Duration)
 
@@ -96,7 +96,7 @@ func (s *eventStream) field(name, value string) {
 // but the id counts all the same: also the empty one of a stream that named none.
 func (s *eventStream) complete() {
 	s.remember(s.id)
-	m := Message{Type: s.eventType, Data: strings.TrimSuffix(s.data.String(), "\n"), LastEventID: s.id}
+	m := message{Type: s.eventType, Data: strings.TrimSuffix(s.data.String(), "\n"), LastEventID: s.id}
 	empty := s.data.Len() == 0
 	s.data.Reset()
 	s.eventType = ""

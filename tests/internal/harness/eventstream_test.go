@@ -32,7 +32,7 @@ func TestEventStream(t *testing.T) {
 			var got strings.Builder
 			var last string
 			s := &eventStream{
-				dispatch: func(m Message) { fmt.Fprintf(&got, "[%s|%s|%s]", m.Type, m.Data, m.LastEventID) },
+				dispatch: func(m message) { fmt.Fprintf(&got, "[%s|%s|%s]", m.Type, m.Data, m.LastEventID) },
 				remember: func(id string) { last = id },
 				retry:    func(d time.Duration) { fmt.Fprintf(&got, "{%v}", d) },
 			}

@@ -53,13 +53,13 @@ type UserProgram struct {
 	output string
 }
 
-// StartOfUser starts a program: see OfUser.
+// StartOfUser starts a program: see ofUser.
 func StartOfUser(t testing.TB, home, program string, args ...string) *UserProgram {
 	t.Helper()
 	out, err := os.CreateTemp(t.TempDir(), "output")
 	must(t, err)
 	defer out.Close()
-	cmd := OfUser(exec.Command(program, args...), home)
+	cmd := ofUser(exec.Command(program, args...), home)
 	cmd.Stdout, cmd.Stderr = out, out
 	return &UserProgram{Process: Start(t, cmd), t: t, output: out.Name()}
 }

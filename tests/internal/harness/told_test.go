@@ -11,7 +11,7 @@ import (
 // toldOf is what a reader is told that comes after the first records.
 func toldOf(trail Trail, first int) (told Told) {
 	at := trail[:first].End()
-	for _, token := range trail.LeadersAt(at).ByScope {
+	for _, token := range trail.leadersAt(at).ByScope {
 		told = append(told, wire.Event{Kind: "SNAPSHOT", Scope: token.Scope, LeaderID: token.LeaderID, Token: &token})
 	}
 	told = append(told, wire.Event{Kind: "OBSERVED", Reason: core.ReasonSnapshotEnd, Revision: at.Revision, Ordinal: at.Ordinal})

@@ -77,8 +77,8 @@ func (tr Trail) End() core.Cursor {
 	return core.Cursor{Revision: last.Revision, Ordinal: last.Ordinal}
 }
 
-// LeadersAt replays the trail up to a cursor and returns the led scopes.
-func (tr Trail) LeadersAt(c core.Cursor) Leaders {
+// leadersAt replays the trail up to a cursor and returns the led scopes.
+func (tr Trail) leadersAt(c core.Cursor) Leaders {
 	l := Leaders{Revision: c.Revision, ByScope: map[string]wire.Token{}}
 	for _, r := range tr {
 		if (core.Cursor{Revision: r.Revision, Ordinal: r.Ordinal}).Compare(c) > 0 {

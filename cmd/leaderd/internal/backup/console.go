@@ -18,8 +18,8 @@ type Console struct {
 	Yes bool // the operator has confirmed in advance
 }
 
-// Confirm returns nil if the operator agrees to what was printed, with --yes or by typing yes on a terminal.
-func (c Console) Confirm() error {
+// confirm returns nil if the operator agrees to what was printed, with --yes or by typing yes on a terminal.
+func (c Console) confirm() error {
 	if c.Yes {
 		return nil
 	}

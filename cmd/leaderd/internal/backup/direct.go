@@ -42,7 +42,7 @@ func SaveDirect(ctx context.Context, out io.Writer, url, registry string, closin
 		if stream != nil {
 			return writeTo(ctx, out, log, place.String(), stream)
 		}
-		return Write(ctx, out, log, place.String(), path)
+		return write(ctx, out, log, place.String(), path)
 	}
 	if !closing || before.Lead.Closed != "" {
 		return save()

@@ -53,8 +53,8 @@ type File struct {
 	cluster  string // replaces the cluster id of the backup; empty: it stays
 }
 
-// Open opens a backup and reads its registry.
-func Open(path string) (*File, error) {
+// open opens a backup and reads its registry.
+func open(path string) (*File, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

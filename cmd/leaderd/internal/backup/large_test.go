@@ -53,7 +53,7 @@ func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
 		}
 		backuptest.MustGoOn(t, h, read.Registry, read.Trails[0])
 	}
-	if err := ReadNodes(node, func(read *StoredLog) error { backuptest.MustGoOn(t, h, read.Registry, read.Trails[0]); return nil }); err != nil {
+	if err := readNodes(node, func(read *StoredLog) error { backuptest.MustGoOn(t, h, read.Registry, read.Trails[0]); return nil }); err != nil {
 		t.Error(err)
 	}
 }

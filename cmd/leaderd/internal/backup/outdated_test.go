@@ -29,7 +29,7 @@ func TestABackupLeavesAnOutdatedRegistryAlone(t *testing.T) {
 	h.WriteStore(t, s)
 	read, err := ReadLog(t.Context(), readOnlyStore{s, t})
 	if err == nil {
-		err = Write(t.Context(), io.Discard, read, "a store", filepath.Join(t.TempDir(), "registry.backup"))
+		err = write(t.Context(), io.Discard, read, "a store", filepath.Join(t.TempDir(), "registry.backup"))
 	}
 	if err != nil {
 		t.Fatal(err)

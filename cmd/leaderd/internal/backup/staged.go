@@ -26,7 +26,7 @@ func Stage(ctx context.Context, out io.Writer, dir string, g *registry.Registry,
 	if err != nil {
 		return nil, err
 	}
-	b, err := Open(path)
+	b, err := open(path)
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(path))
 	}

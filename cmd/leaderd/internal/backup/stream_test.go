@@ -103,7 +103,7 @@ func TestASmallBackupCannotTakeMuchMemory(t *testing.T) {
 		path := craft(t, wrapperspb.Bytes(append(delimited(1, state), delimited(2, hash[:])...)))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := Open(path)
+		_, err := open(path)
 		runtime.ReadMemStats(&after)
 		if err == nil || !strings.Contains(err.Error(), want+" that a registry can hold") {
 			t.Errorf("%s: got %v", want, err)

@@ -41,7 +41,7 @@ func TestRebuiltClusterDoesNotReplaceItsPredecessorsBackup(t *testing.T) {
 	bootstrap := &logpb.Command{RequestId: "b", Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: lost.ClusterID()}}}
 	coretest.Must(rebuilt.Apply(2, 1, coretest.Must(proto.Marshal(&logpb.Entry{Commands: []*logpb.Command{jump, bootstrap}}))))
 	write := func(g *registry.Registry, path string) error {
-		return Write(t.Context(), io.Discard, &StoredLog{Registry: g}, "nodes", path)
+		return write(t.Context(), io.Discard, &StoredLog{Registry: g}, "nodes", path)
 	}
 	if err := errors.Join(write(lost, path), write(rebuilt, path+"2"), write(rebuilt, path+"2")); err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestLaterTermIsNewerThanLongerLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "registry.backup")
 	deposed, successor := &StoredLog{Registry: backuptest.NewHistory(t, 5).Last, term: 1}, &StoredLog{Registry: backuptest.NewHistory(t, 2).Last, term: 2}
 	for i, log := range []*StoredLog{deposed, successor, deposed} {
-		if err := Write(t.Context(), io.Discard, log, "nodes", path); (err != nil) != (i == 2) {
+		if err := write(t.Context(), io.Discard, log, "nodes", path); (err != nil) != (i == 2) {
 			t.Errorf("backup %d: got the error %v", i+1, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestNewerBackupFormatIsRefusedByName(t *testing.T) {
 	}
 	for _, err := range []error{
 		Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), path, 0),
-		Write(t.Context(), io.Discard, &StoredLog{Registry: backuptest.NewHistory(t, 0).Last}, "nodes", path),
+		write(t.Context(), io.Discard, &StoredLog{Registry: backuptest.NewHistory(t, 0).Last}, "nodes", path),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "a newer leaderd wrote this backup, in format 7") {
 			t.Errorf("got the error %v", err)

@@ -28,8 +28,8 @@ import (
 
 // Limits of a run.
 const (
-	MaxTTL        = time.Minute
-	MaxParallel   = 64
+	maxTTL        = time.Minute
+	maxParallel   = 64
 	maxAttempts   = 7 // of one scenario; the last one has 64 times the TTL
 	confirmations = 3 // attempts without delays that must fail, if the failure is not proved
 )
@@ -116,14 +116,14 @@ func (o *Options) scenarios() ([]scenario, error) {
 	switch {
 	case len(o.Command) == 0:
 		return nil, errors.New("no command was given; name the program that runs the member")
-	case o.TTL < core.MinTTL || o.TTL > MaxTTL:
-		return nil, fmt.Errorf("invalid TTL %v; use %v to %v", o.TTL, core.MinTTL, MaxTTL)
+	case o.TTL < core.MinTTL || o.TTL > maxTTL:
+		return nil, fmt.Errorf("invalid TTL %v; use %v to %v", o.TTL, core.MinTTL, maxTTL)
 	case o.Direct && o.TTL < core.MinDirectTTL:
 		return nil, fmt.Errorf("invalid TTL %v; direct mode needs at least %v", o.TTL, core.MinDirectTTL)
 	case o.Timeout <= 0:
 		return nil, fmt.Errorf("invalid timeout %v; use a positive duration", o.Timeout)
-	case o.Parallel < 1 || o.Parallel > MaxParallel:
-		return nil, fmt.Errorf("cannot run %d scenarios at a time; use 1 to %d", o.Parallel, MaxParallel)
+	case o.Parallel < 1 || o.Parallel > maxParallel:
+		return nil, fmt.Errorf("cannot run %d scenarios at a time; use 1 to %d", o.Parallel, maxParallel)
 	}
 	all := scenarios
 	if o.Jobs {

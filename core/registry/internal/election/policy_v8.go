@@ -13,13 +13,13 @@ import (
 // policyV8 is the policy of protocols 7 and 8. It is frozen, so it has its own copies of the conditions that admit a worker.
 type policyV8 struct{ *Elector }
 
-// PausedV8 reports whether a session gets no shards because of a recent failure. The pause doubles from 4 s to 256 s.
-func PausedV8(s *session, wallNs int64) bool {
+// pausedV8 reports whether a session gets no shards because of a recent failure. The pause doubles from 4 s to 256 s.
+func pausedV8(s *session, wallNs int64) bool {
 	return s.Failures > 0 && tables.TimeBetween(wallNs, s.FailedNs) < 4*time.Second<<(min(s.Failures, 7)-1)
 }
 
-// IsRetryingV8 reports whether a session has failed and has no successful load on record.
-func IsRetryingV8(s *session) bool { return s.Failures > 0 && s.SlowestOpenNs == 0 }
+// isRetryingV8 reports whether a session has failed and has no successful load on record.
+func isRetryingV8(s *session) bool { return s.Failures > 0 && s.SlowestOpenNs == 0 }
 
 func suspectV8(s *session, wallNs int64) bool {
 	return s.Failures == 0 && s.FailedNs != 0 && tables.SessionAge(s.Session, wallNs) < core.Probation
@@ -83,7 +83,7 @@ func (policyV8) KeepsLoading(*scope) bool { return false }
 // reach it, and recorded logs guard it. Sessions report nothing in protocol 7.
 //
 // In each set, a worker may be preparing for or opening as many shards as it has open, and at least
-// FirstMoves. After a failure it gets none for a while (see PausedV8), and then starts again with FirstMoves.
+// FirstMoves. After a failure it gets none for a while (see pausedV8), and then starts again with FirstMoves.
 //
 // A shard whose leader can keep it waits for that room. Any other goes to the candidates with the best trust level, so it is never
 // vacant because of this rule.
@@ -117,13 +117,13 @@ func (g *Elector) Admit(s *session, sc *scope, wallNs int64) admission {
 	has := g.ShareOf(s, sc)
 	a := admission{FirstMoves - has.Pending(), ObstacleOpening, trustUnproven}
 	switch {
-	case PausedV8(s, wallNs):
+	case pausedV8(s, wallNs):
 		a = admission{0, ObstacleFailing, trustFailing}
 	case suspectV8(s, wallNs):
 		if a.More -= has.Open(); a.More <= 0 {
 			return admission{a.More, ObstacleQueued, trustUnproven}
 		}
-	case IsRetryingV8(s), g.Hangs(s, sc, wallNs):
+	case isRetryingV8(s), g.hangs(s, sc, wallNs):
 	case has.Open() > 0, sc.FormerlyOwnedBy(s) && (s.Resumed || s.SlowestOpenNs != 0): // only an outage or a cordon has taken its shards
 		return admission{max(FirstMoves, has.Open()) - has.Pending(), ObstacleOpening, trustProven}
 	}
@@ -212,15 +212,15 @@ func (g *Elector) successorsAreOnTrial(sc *scope, wallNs int64) bool {
 	return g.Reporters > 0 && g.IsPooled(sc) && g.CanMove(sc) && g.bestTrust(sc, wallNs, sc.CannotSucceed) > trustUntried
 }
 
-// MayPrepare returns how many more scopes like sc a session may begin to prepare for now.
-func (g *Elector) MayPrepare(s *session, sc *scope) int {
+// mayPrepare returns how many more scopes like sc a session may begin to prepare for now.
+func (g *Elector) mayPrepare(s *session, sc *scope) int {
 	if !g.IsPooled(sc) || !s.Prepares {
 		return core.MaxLeads
 	}
 	return max(8, s.Shards/4) - len(s.Preparing)
 }
 
-func (g *Elector) isBusy(s *session, sc *scope) bool { return g.MayPrepare(s, sc) <= 0 }
+func (g *Elector) isBusy(s *session, sc *scope) bool { return g.mayPrepare(s, sc) <= 0 }
 
 // successorsAreBusy reports whether a led scope has successors, all of which must first prepare for other scopes.
 func (g *Elector) successorsAreBusy(sc *scope, wallNs int64) bool {
@@ -257,17 +257,17 @@ func (g policyV8) ChooseSuccessor(sc *scope, successors func() *Ballot) (s *sess
 // A worker that takes long to open a shard may be slow or hung, and the registry cannot tell which. It keeps its first step
 // indefinitely, and is reported to operators.
 
-// MuchSlower is how many times longer than another worker a stalled one must take before that worker gets its shards.
-const MuchSlower = 4
+// muchSlower is how many times longer than another worker a stalled one must take before that worker gets its shards.
+const muchSlower = 4
 
-// IsStalled reports whether a session has long been opening a shard of the same set as sc.
-func (g *Elector) IsStalled(s *session, sc *scope, wallNs int64) bool {
+// isStalled reports whether a session has long been opening a shard of the same set as sc.
+func (g *Elector) isStalled(s *session, sc *scope, wallNs int64) bool {
 	since := g.ShareOf(s, sc).OpeningSince
 	return len(since) > 0 && time.Duration(wallNs-since[0]) >= core.SlowOpening
 }
 
-// Hangs reports whether a session has been stalled for much longer than its slowest load took. The shards that it opened earlier
+// hangs reports whether a session has been stalled for much longer than its slowest load took. The shards that it opened earlier
 // then no longer count in its favour, because its database may have gone since.
-func (g *Elector) Hangs(s *session, sc *scope, wallNs int64) bool {
-	return g.IsStalled(s, sc, wallNs-MuchSlower*s.SlowestOpenNs)
+func (g *Elector) hangs(s *session, sc *scope, wallNs int64) bool {
+	return g.isStalled(s, sc, wallNs-muchSlower*s.SlowestOpenNs)
 }

@@ -40,7 +40,7 @@ func (g *Elector) WorkerFacts(s *session, sc *scope, wallNs int64) *placement.Wo
 
 func (g *Elector) describeWorker(w *placement.Worker, s *session, sc *scope, wallNs int64) {
 	g.describeProcess(&w.Process, s, wallNs)
-	w.Reports, w.Owner, w.AwaitsOwn = s.Reports(sc), sc.FormerlyOwnedBy(s), g.AwaitsOwnShards(s, sc, wallNs)
+	w.Reports, w.Owner, w.AwaitsOwn = s.Reports(sc), sc.FormerlyOwnedBy(s), g.awaitsOwnShards(s, sc, wallNs)
 	w.WaitedInQueue = w.Owner && g.waitedInQueue(s, sc)
 	has := g.ShareOf(s, sc)
 	if w.Open, w.Opening, w.Incoming = has.Open(), has.Opening, has.Incoming; has.Opening > 0 {
@@ -48,9 +48,9 @@ func (g *Elector) describeWorker(w *placement.Worker, s *session, sc *scope, wal
 	}
 }
 
-// AwaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
+// awaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
 // shards like sc. Any other shard that it took now would displace one of those.
-func (g *Elector) AwaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
+func (g *Elector) awaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
 	return slices.ContainsFunc(g.SessionsByOwner[s.OwnerKey], func(earlier *session) bool {
 		if earlier.Id >= s.Id || earlier.Shards == 0 || !g.IsPooled(sc) {
 			return false

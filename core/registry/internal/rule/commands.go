@@ -14,19 +14,19 @@ func CommandVersion(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, Protocol4)
-	case ReportsFailure(c), MarksLock(c):
+	case reportsFailure(c), marksLock(c):
 		return Protocol10
-	case ReportsLapse(c), c.GetTransfer().GetInStep():
+	case reportsLapse(c), c.GetTransfer().GetInStep():
 		return Protocol9
-	case PromisesReports(c), len(c.GetResign().GetOpened()) > 0:
+	case promisesReports(c), len(c.GetResign().GetOpened()) > 0:
 		return Protocol8
-	case c.GetStand().GetOnce(), c.GetStand().GetRun() != nil, ReturnsAttempt(c):
+	case c.GetStand().GetOnce(), c.GetStand().GetRun() != nil, returnsAttempt(c):
 		return Protocol8
 	case c.GetWithdraw().GetDrain(), c.GetOpenSession().GetAfterOutage():
 		return Protocol7
 	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0, c.GetCordonScopes() != nil:
 		return Protocol6
-	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, HasKeyDetails(c.GetBeginRun()):
+	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return Protocol5
 	case c.GetKeeper().GetRenewals() != 0, namesProcess(c), usesPlacement(c):
 		return Protocol5
@@ -38,33 +38,33 @@ func CommandVersion(c *logpb.Command) uint32 {
 	return 1
 }
 
-// ReportsFailure reports whether c names leaderships whose work has failed.
-func ReportsFailure(c *logpb.Command) bool {
+// reportsFailure reports whether c names leaderships whose work has failed.
+func reportsFailure(c *logpb.Command) bool {
 	return len(c.GetResign().GetFailed())+len(c.GetCloseSession().GetFailed()) > 0
 }
 
-// MarksLock reports whether c has a candidacy that wants its scope as a lock.
-func MarksLock(c *logpb.Command) bool {
+// marksLock reports whether c has a candidacy that wants its scope as a lock.
+func marksLock(c *logpb.Command) bool {
 	return c.GetStand().GetLock() || slices.ContainsFunc(c.GetOpenSession().GetStands(), (*logpb.Stand).GetLock)
 }
 
-// ReportsLapse reports whether c says that a member stopped because its lease was not renewed in time.
-func ReportsLapse(c *logpb.Command) bool {
+// reportsLapse reports whether c says that a member stopped because its lease was not renewed in time.
+func reportsLapse(c *logpb.Command) bool {
 	return c.GetResign().GetLapsed() || c.GetCloseSession().GetLapsed()
 }
 
-// PromisesReports reports whether c has a candidacy whose member will report the shards that it opens.
-func PromisesReports(c *logpb.Command) bool {
+// promisesReports reports whether c has a candidacy whose member will report the shards that it opens.
+func promisesReports(c *logpb.Command) bool {
 	return c.GetStand().GetReports() || slices.ContainsFunc(c.GetOpenSession().GetStands(), (*logpb.Stand).GetReports)
 }
 
-// ReturnsAttempt reports whether c ends a run whose work never started, and so does not count as an attempt.
-func ReturnsAttempt(c *logpb.Command) bool {
+// returnsAttempt reports whether c ends a run whose work never started, and so does not count as an attempt.
+func returnsAttempt(c *logpb.Command) bool {
 	return slices.ContainsFunc(c.GetResign().GetFinished(), (*logpb.RunOutcome).GetUnstarted)
 }
 
-// HasKeyDetails reports whether b sets any optional field of protocol 5.
-func HasKeyDetails(b *logpb.BeginRun) bool {
+// hasKeyDetails reports whether b sets any optional field of protocol 5.
+func hasKeyDetails(b *logpb.BeginRun) bool {
 	return b.GetPeriod() != nil || b.GetMaxRunNs() != 0 || b.GetSince() != 0
 }
 
