@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/omnirelay/leadership/internal/network/downgrade"
 	"github.com/omnirelay/leadership/internal/network/overtime"
 	"github.com/omnirelay/leadership/internal/network/renewal"
 	"github.com/omnirelay/leadership/internal/network/resolve"
+	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -60,7 +60,7 @@ func (c *caller) awaitsRenewal(err error) bool { return c.nodes.awaitsRenewal(er
 func (c *caller) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
-	refused := false
+	refused, downgraded := false, false
 	for ctx.Err() == nil {
 		address, ok := c.calls.next(ctx, "")
 		if !ok {
@@ -77,8 +77,8 @@ func (c *caller) Invoke(ctx context.Context, method string, args, reply any, opt
 		if ctx.Err() != nil && len(failed) > 0 {
 			break // what nodes said before tells more
 		}
-		if isTimeout(err) && c.o.campaigns() && !downgrade.Asked(ctx) { // UDP may be cut, or the nodes too busy for two handshakes
-			ctx = downgrade.Ask(ctx)
+		if isTimeout(err) && c.o.campaigns() && !downgraded { // UDP may be cut, or the nodes too busy for two handshakes
+			options, downgraded = append(slices.Clip(options), transport.Downgrade{}), true
 		}
 		failed[address] = fmt.Errorf("%s: %w", address, err)
 		if all := inOrder(failed); len(all) >= len(c.nodes.all()) && !slices.ContainsFunc(all, isThere) {

@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/network/downgrade"
+	"google.golang.org/grpc"
+
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // attempt is one try to attach to a node.
@@ -68,11 +70,11 @@ func (u *uplink) search() {
 		hurry := u.inHurry()
 		headStart := u.headStart(hurry, u.nodes.mayBeFirewalled(address), slow)
 		pending = makeRoom(pending, address, hurry)
-		ctx := u.ctx
+		var options []grpc.CallOption
 		if silent != "" || hurry && slow > 0 { // UDP may be cut, or the nodes too busy for two handshakes
-			ctx = downgrade.Ask(ctx)
+			options = append(options, transport.Downgrade{})
 		}
-		a, err := u.try(ctx, address, max(u.o.attachWithin(), headStart+callWithin))
+		a, err := u.try(address, max(u.o.attachWithin(), headStart+callWithin), options)
 		if err != nil {
 			endTurn()
 			u.noteTrouble(address, false, err)
@@ -137,12 +139,12 @@ func makeRoom(pending []*attempt, address string, hurry bool) []*attempt {
 }
 
 // try starts an attempt, which fails unless the node welcomes the member in time.
-func (u *uplink) try(ctx context.Context, address string, within time.Duration) (*attempt, error) {
+func (u *uplink) try(address string, within time.Duration, options []grpc.CallOption) (*attempt, error) {
 	conn, err := u.pool.use(address)
 	if err != nil {
 		return nil, err
 	}
-	ctx, leave := context.WithCancelCause(ctx)
+	ctx, leave := context.WithCancelCause(u.ctx)
 	a := &attempt{pool: u.pool, conn: conn, leave: leave, late: time.AfterFunc(within, func() { leave(errLate) }), decided: make(chan struct{})}
 	decide := sync.OnceFunc(func() { close(a.decided) })
 	u.tasks.Go(func() {
@@ -151,7 +153,7 @@ func (u *uplink) try(ctx context.Context, address string, within time.Duration) 
 		defer conn.release()
 		defer leave(nil)
 		defer a.late.Stop()
-		served, err := u.attachTo(ctx, a, func() { decide(); signal(u.doubted) })
+		served, err := u.attachTo(ctx, a, options, func() { decide(); signal(u.doubted) })
 		if u.ctx.Err() == nil {
 			u.left(conn, served, err)
 		}

@@ -5,19 +5,22 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
-
-	"github.com/omnirelay/leadership/internal/network/downgrade"
 )
 
 // This file decides between a channel's two protocols.
 
+// Downgrade is the option of a call that uses HTTP/2 at once, if its channel has a choice. A member notices sooner than QUIC that
+// answers are missing.
+type Downgrade struct{ grpc.EmptyCallOption }
+
 // choose returns the connection for a call, or nil for HTTP/2.
-func (c *Channel) choose(ctx context.Context) *quicConn {
+func (c *Channel) choose(ctx context.Context, downgrade bool) *quicConn {
 	switch {
 	case c.o.Prefer == OnlyHTTP3:
 		return c.quic.get(ctx)
-	case downgrade.Asked(ctx):
+	case downgrade:
 		c.quic.doubt()
 		return nil
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 
-	"github.com/omnirelay/leadership/internal/network/downgrade"
 	"github.com/omnirelay/leadership/internal/testkit/poll"
 )
 
@@ -22,9 +22,9 @@ func (s *site) countingChannel(p Preference, headStart time.Duration) (*Channel,
 	}), handshakes
 }
 
-func wantProtocol(ctx context.Context, t *testing.T, c *Channel, want string) {
+func wantProtocol(ctx context.Context, t *testing.T, c *Channel, want string, options ...grpc.CallOption) {
 	t.Helper()
-	if r, err := testpb.NewTestServiceClient(c).UnaryCall(ctx, &testpb.SimpleRequest{}); r.GetOauthScope() != want {
+	if r, err := testpb.NewTestServiceClient(c).UnaryCall(ctx, &testpb.SimpleRequest{}, options...); r.GetOauthScope() != want {
 		t.Fatalf("the call came over %q, want %s: %v", r.GetOauthScope(), want, err)
 	}
 }
@@ -115,10 +115,9 @@ func TestAnAttemptEndsWhenTCPHasWon(t *testing.T) {
 
 func TestADowngradeLastsUntilUDPDelivers(t *testing.T) {
 	s := serveGRPC(t, &testService{unary: tellsProtocol, duplex: echo}, Limits{IdleTimeout: patience})
-	asked := downgrade.Ask(patient(t))
-	wantProtocol(asked, t, s.channel(only(OnlyHTTP3)), HTTP3)
+	wantProtocol(patient(t), t, s.channel(only(OnlyHTTP3)), HTTP3, Downgrade{})
 	c, handshakes := s.countingChannel(HTTP3ThenHTTP2, patience)
-	if wantProtocol(asked, t, c, HTTP2); handshakes.Load() != 1 {
+	if wantProtocol(patient(t), t, c, HTTP2, Downgrade{}); handshakes.Load() != 1 {
 		t.Errorf("a new channel has made %d handshakes", handshakes.Load())
 	}
 
@@ -128,8 +127,8 @@ func TestADowngradeLastsUntilUDPDelivers(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.Until(t, "other calls avoid the silent connection too", func() bool {
-		wantProtocol(asked, t, c, HTTP2)
-		return c.choose(t.Context()) == nil
+		wantProtocol(patient(t), t, c, HTTP2, Downgrade{})
+		return c.choose(t.Context(), false) == nil
 	})
 	say(t, stream)
 	wantProtocol(patient(t), t, c, HTTP3)

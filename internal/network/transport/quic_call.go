@@ -38,9 +38,12 @@ type quicCall struct {
 // overHTTP3 begins a call, or returns errNoHTTP3. It waits until the header is on its way,
 // since from there on the call stays where it is.
 func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method string, options []grpc.CallOption) (*quicCall, error) {
+	downgrade := false
 	for _, option := range options {
 		switch option.(type) {
 		case grpc.HeaderCallOption, grpc.TrailerCallOption, grpc.StaticMethodCallOption, grpc.PerRPCCredsCallOption:
+		case Downgrade:
+			downgrade = true
 		default:
 			return nil, errNoHTTP3
 		}
@@ -48,7 +51,7 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 	if c.o.Prefer == OnlyHTTP2 {
 		return nil, errNoHTTP3
 	}
-	conn := c.choose(ctx)
+	conn := c.choose(ctx, downgrade)
 	switch {
 	case ctx.Err() != nil:
 		return nil, status.FromContextError(ctx.Err()).Err()
