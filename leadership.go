@@ -62,8 +62,8 @@ type Token = client.Token
 //
 // Run creates the scope if it does not exist and the grants of this process cover it. It finds the
 // cluster and its certificate in the cluster file that the environment variable OMNIRELAY_CLUSTER
-// names. The default is the local cluster that "leaderd dev" or "make run" has started, or else
-// /etc/omnirelay/cluster.json.
+// names. [client.FindCluster] lists the defaults, which begin with the local cluster that "leaderd dev"
+// or "make run" has started.
 func Run(ctx context.Context, scope string, f func(ctx context.Context, t Token) error) error {
 	c, err := client.New(client.Options{})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // describes each of them. Struct tags define what is valid:
 //
 //	need    the setting is required; the text tells the user what to set
-//	is      its format, a key of formats
+//	is      the name of its format
 //	of      its allowed values
 //	in      its minimum and maximum
 //	file    it is a path, relative to the configuration file's directory
@@ -115,8 +115,8 @@ type Scope struct {
 	Zones     Zones             `yaml:"zones"`
 }
 
-// Who stands for a scope: the members of the nodes themselves, or only other programs. A
-// node that led what others are to work for would keep it from them.
+// The values of a scope's setting ledBy say who campaigns for it: the nodes themselves, or only other programs. A node that leads
+// a scope keeps it from the programs that do its work.
 const (
 	LedByNodes   = "nodes"
 	LedByMembers = "members"

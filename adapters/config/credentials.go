@@ -7,7 +7,7 @@ import (
 	"github.com/omnirelay/leadership/internal/text/inputfile"
 )
 
-// Credentials are what a node shows to an external store.
+// Credentials authenticate a node to an external store.
 type Credentials struct {
 	Password  string
 	AccessKey string

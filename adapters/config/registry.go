@@ -17,7 +17,7 @@ const (
 	StoreS3       = "s3"
 )
 
-// Stores are all of them.
+// Stores lists the valid values of the setting registry.store.
 var Stores = []string{StoreRaft, StoreEtcd, StorePostgres, StoreRedis, StoreS3}
 
 const (
@@ -156,7 +156,7 @@ func (c *Config) strayBlocks() (found Problems) {
 	return found
 }
 
-// Secrets names the files that the chosen store is shown.
+// Secrets returns the paths of the chosen store's password file and TLS files, and the name of the password file's setting.
 func (r *Registry) Secrets() (passwordKey, passwordFile string, tls TLS) {
 	switch r.Store {
 	case StoreEtcd:

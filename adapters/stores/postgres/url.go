@@ -49,6 +49,12 @@ type target struct {
 	ignored error // reports a parameter of direct mode that would have no effect
 }
 
+// CheckURL reports why [Open] would refuse a URL or a file that it names. It does not connect.
+func CheckURL(url string) error {
+	_, err := parseURL(url)
+	return err
+}
+
 // parseURL reads a URL or keyword string, the files that it names, and libpq's environment variables.
 func parseURL(text string) (*target, error) {
 	parse := func(...string) (*pgx.ConnConfig, error) { return pgx.ParseConfig(storeurl.ForPgx(text)) } // nodes also take what storeurl refuses

@@ -31,7 +31,7 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 	o.Contact = overtime.NewContact()
 	opening, cancel := o.Contact.Extend(ctx, limited, r.began.Add(r.limit()+overtime.ConnectLimit))
 	defer cancel()
-	c, err := r.awaitStore(opening, func(ctx context.Context) (*direct.Copy, error) { return start(ctx, o) })
+	c, err := r.awaitStore(opening, o, start)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, Signalled(syscall.SIGTERM)
@@ -50,14 +50,16 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 }
 
 // awaitStore starts a copy, and tries again until ctx ends unless the settings are wrong.
-func (r *Run) awaitStore(ctx context.Context, start func(context.Context) (*direct.Copy, error)) (*direct.Copy, error) {
+func (r *Run) awaitStore(ctx context.Context, o direct.Options, start func(context.Context, direct.Options) (*direct.Copy, error)) (*direct.Copy, error) {
 	var cause error
+	awaitsRaise := false // the store is well, and the copy has logged whom it waits for
+	o.OnRaiseWait = func(string) { awaitsRaise = true }
 	for {
-		c, err := start(ctx)
+		c, err := start(ctx, o)
 		if err == nil || store.IsUnfit(err) || strings.Contains(err.Error(), "x509: ") { // gRPC keeps only the text of a certificate's error
 			return c, err
 		}
-		if cause == nil && ctx.Err() == nil {
+		if cause == nil && ctx.Err() == nil && !awaitsRaise {
 			r.Note("waiting for the store " + err.Error())
 		}
 		if cause == nil || ctx.Err() == nil {

@@ -229,7 +229,7 @@ func readCertificates(path string) (certs []*x509.Certificate, err error) {
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("%s: the certificate at line %d is invalid: %w; replace or remove it", path, block.Line, err)
 		}
 		certs = append(certs, cert)
 	}
