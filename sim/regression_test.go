@@ -45,6 +45,7 @@ var regressions = []struct {
 	{LogRaft, "default", 55001241, "a renewal was refused because its leadership began and ended within one turn of the registrar"},
 	{LogRaft, "default", 55300740, "a silence that a voter had measured was judged by the slower clock of the new registrar"},
 	{LogRaft, "testdata/regressions/394124797.yaml", 394124797, "the wait of a vacant shard began again with each session of its only candidate"},
+	{LogRaft, "parked-scopes", 1, "a transfer to a process that had died was expected to go to its restart, which waits for the earlier session"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

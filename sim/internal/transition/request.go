@@ -70,7 +70,9 @@ func (s *Step) checkHandedOver(had, sc *logpb.Scope) {
 		}
 		named := x.MemberId == ask.ToMember && x.Id != had.Leader && ask.Reason != core.AskAssign // checkAssigneeFollows checks those
 		passedOver := winner.MemberId != ask.ToMember && (named || winner.Id == had.Leader && x != winner)
-		chosen := named && (ask.Named || s.promised(ask, x)) || ask.Reason == core.AskTransfer && winner.Id == had.Leader
+		// A restart of the named process waits for its earlier session to end, like any other.
+		restart := ask.ToSession != 0 && x.Id != ask.ToSession && s.After.pooled(sc) && s.After.hasPredecessor(x)
+		chosen := named && (ask.Named && !restart || s.promised(ask, x)) || ask.Reason == core.AskTransfer && winner.Id == had.Leader
 		if winner.Noted || passedOver && !mayCallOff && (chosen || s.preferable(x, sc)) {
 			s.Fail(check.OrderlyHandOverProperty, sc.Spec.Id, "revision %d answers the request {%v} for %s with session %d, although %d is responsive",
 				s.After.Revision, ask, sc.Spec.Id, winner.Id, x.Id)
