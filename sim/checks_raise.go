@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -73,11 +74,21 @@ func (w *World) checkRaise(r *replica) {
 			continue
 		}
 		w.probe("raised without an old node")
-		from, known := w.checks.raises.untouched[1<<(r.id-1)|1<<(o.id-1)]
-		if lasted := time.Duration(w.Now - from); known && lasted > heardWithin && w.votes(o) {
+		if lasted := w.untouchedTogether(r, o); lasted > heardWithin && w.votes(o) {
 			w.checks.failf(check.ConsideredRaiseProperty, "", "%s raises the registry, although the old %s has been healthy beside it for %v", r.Name, o.Name, lasted)
 		}
 	}
+}
+
+// untouchedTogether returns how long two replicas have been in one set that no fault has touched.
+func (w *World) untouchedTogether(a, b *replica) (longest time.Duration) {
+	both := setOf([]core.NodeID{a.id, b.id})
+	for set, from := range w.checks.raises.untouched {
+		if set&both == both {
+			longest = max(longest, time.Duration(w.Now-from))
+		}
+	}
+	return longest
 }
 
 // votes reports whether a replica is a voter of the log.

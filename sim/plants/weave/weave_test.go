@@ -113,7 +113,7 @@ func TestCoresTestsCatchTheirPlants(t *testing.T) {
 	if err := weave(dir, nil, false); err != nil {
 		t.Fatal(err)
 	}
-	packages := []string{"../../../core/replica", "../../../core/log/external", "../../../core/log/direct"}
+	packages := []string{"../../../core/replica", "../../../core/log/external", "../../../core/log/direct", "../../../core/registry"}
 	args := []string{"test", "-c", "-vet=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", dir + "/"}
 	if out, err := exec.Command("go", append(args, packages...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
