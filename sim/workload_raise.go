@@ -46,8 +46,8 @@ func mixOldRelease(m *mix) {
 func firstStarts() Scenario {
 	s := baseline("first-starts", "this release is installed over an old one, whose nodes may still run, and faults strike its first start")
 	s.FirstProtocol, s.Workload.UpgradeEvery = int(transition.OldProtocol), Duration(4*sec)
-	s.Duration, s.Quiet, s.SnapshotEntries = Duration(35*sec), Duration(10*sec), 60
-	s.Faults = []FaultRate{fault("hand-over", 10*sec, 0, 0), fault("isolate-registrar", 20*sec, 300*ms, 2*sec)}
+	s.Duration, s.Quiet, s.SnapshotEntries = Duration(50*sec), Duration(10*sec), 60
+	s.Faults = []FaultRate{fault("hand-over", 12*sec, 0, 0), fault("isolate-registrar", 30*sec, 300*ms, 2*sec)}
 	return s
 }
 
