@@ -34,9 +34,12 @@ func (l *workload) take(session core.SessionID, won func(core.Token, *jobRun)) {
 		stand.Run, run = work, &jobRun{key: work.Key, followed: followed, relocatedAt: w.relocatedAt}
 	}
 	stand.Lock = run == nil
-	sent := l.order(commandOf(stand))
+	sent, retirements := l.order(commandOf(stand)), l.retirements[sel.Id]
 	w.checks.causes.takes[sent.command.CorrelationId] = run != nil
 	sent.then = func(r *core.Result) {
+		if run != nil && l.retirements[sel.Id] != retirements { // the take may have declared the scope again, without its history
+			run.followed = false
+		}
 		switch {
 		case r.Fence == 0:
 			w.probe("take got nothing")
