@@ -12,7 +12,7 @@ duration: 40s
 quiet: 12s
 ttl: 1s
 ttls: []
-patience: 800ms
+patience: 400ms
 epsilon: 10
 formationMembers: 1
 deaf: 0
