@@ -77,7 +77,7 @@ var regressions = []struct {
 
 func TestSeedsThatOnceFailed(t *testing.T) {
 	for _, tr := range regressions {
-		s, err := LoadScenario(tr.scenario)
+		s, err := loadScenario(tr.scenario)
 		if err != nil {
 			t.Fatal(err)
 		}

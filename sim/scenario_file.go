@@ -26,18 +26,18 @@ type SavedRun struct {
 // YAML returns the run as a file that [LoadRun] reads.
 func (r *SavedRun) YAML() ([]byte, error) { return document.YAML(*r) }
 
-// YAML returns the scenario as a file that [LoadScenario] reads. A named scenario may vary by seed, which a file
+// YAML returns the scenario as a file that [loadScenario] reads. A named scenario may vary by seed, which a file
 // cannot: write the result of [Options.Played].
 func (s *Scenario) YAML() ([]byte, error) { return document.YAML(*s) }
 
-// LoadScenario finds a scenario by name, or reads it from a file if the name ends in .yaml, .yml or .json.
+// loadScenario finds a scenario by name, or reads it from a file if the name ends in .yaml, .yml or .json.
 // Fields that the file leaves out are as in the scenario "steady", but a file with a script inherits no operations.
-func LoadScenario(name string) (Scenario, error) {
+func loadScenario(name string) (Scenario, error) {
 	r, err := LoadRun(name)
 	return r.Scenario, err
 }
 
-// LoadRun is like [LoadScenario], but also returns the seed, log and injected bug if the file holds a saved run.
+// LoadRun is like [loadScenario], but also returns the seed, log and injected bug if the file holds a saved run.
 // Otherwise the seed is 1.
 func LoadRun(name string) (SavedRun, error) {
 	if !slices.Contains([]string{".json", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(name))) {

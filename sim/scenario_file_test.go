@@ -96,7 +96,7 @@ func TestALargeScenarioFileIsRefused(t *testing.T) {
 	if err := os.WriteFile(name, make([]byte, maxFileBytes+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadScenario(name); err == nil || !strings.Contains(err.Error(), "larger than the limit") {
+	if _, err := loadScenario(name); err == nil || !strings.Contains(err.Error(), "larger than the limit") {
 		t.Error(err)
 	}
 }

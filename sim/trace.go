@@ -161,9 +161,9 @@ func (o *Options) Replay(r *Report, history io.Writer) Replay {
 	return replay
 }
 
-// Explain runs a failing seed again with a trace, and returns its last violation with the
+// explain runs a failing seed again with a trace, and returns its last violation with the
 // lines that led to it.
-func Explain(o Options) string {
+func explain(o Options) string {
 	report := Run(o)
 	if len(report.Violations) == 0 {
 		return "no violation when run again: the run is not deterministic"

@@ -37,7 +37,7 @@ func clean(t *testing.T, s Scenario, log Log, from, to uint64) Total {
 	sweep := Swarm{Options: Options{Scenario: s, Log: log}, From: from, To: to, Jobs: 2}
 	total := sweep.Run()
 	for _, r := range total.Failed {
-		t.Errorf("%s\n%s", s.Name, Explain(Options{Seed: r.Seed, Scenario: s, Log: log}))
+		t.Errorf("%s\n%s", s.Name, explain(Options{Seed: r.Seed, Scenario: s, Log: log}))
 	}
 	return total
 }
@@ -98,7 +98,7 @@ func TestDefaultReachesEverything(t *testing.T) {
 			w := newWorld(o)
 			r := w.play()
 			if len(r.Violations) > 0 {
-				t.Fatalf("%s, seed %d: %s", log, seed, Explain(o))
+				t.Fatalf("%s, seed %d: %s", log, seed, explain(o))
 			}
 			all.Add(&r.Stats)
 			fields.sentIn(w)

@@ -52,7 +52,7 @@ func (h *Chronicle) Relocated(kept uint64) {
 	for id, at := range h.requests {
 		h.requests[id] = slices.DeleteFunc(at, func(i uint64) bool { return i > kept })
 	}
-	h.records = h.records[:h.RecordsUpTo(kept)]
+	h.records = h.records[:h.recordsUpTo(kept)]
 }
 
 // Has reports whether some replica applied an entry at index.
@@ -107,8 +107,8 @@ func (h *Chronicle) record(r *core.Record) (had *core.Record, fresh bool) {
 // Records returns all records, by number from 1. Do not modify them.
 func (h *Chronicle) Records() []*core.Record { return h.records }
 
-// RecordsUpTo counts the records of all revisions up to the given one.
-func (h *Chronicle) RecordsUpTo(revision uint64) uint64 {
+// recordsUpTo counts the records of all revisions up to the given one.
+func (h *Chronicle) recordsUpTo(revision uint64) uint64 {
 	return uint64(sort.Search(len(h.records), func(i int) bool { return h.records[i].Revision > revision }))
 }
 

@@ -47,7 +47,7 @@ func (c *Durable) Stored(at int64, replica core.NodeID, last, r *core.Record) {
 // Trail checks a replica's audit trail: the number of its newest record, and the revision up
 // to which the replica says that the trail is complete.
 func (c *Durable) Trail(at int64, replica core.NodeID, newest, auditedTo uint64) {
-	if want := c.chronicle.RecordsUpTo(auditedTo); newest < want {
+	if want := c.chronicle.recordsUpTo(auditedTo); newest < want {
 		c.report.plain(DurableProperty, at, "replica %d holds audit records up to %d and claims all up to revision %d, which are %d", replica, newest, auditedTo, want)
 	}
 }

@@ -22,8 +22,3 @@ func (c *NoStaleEffect) Applied(at int64, resource, scope string, fence uint64) 
 	}
 	c.highest[k] = fence
 }
-
-// Stale reports whether an effect is older than one already applied.
-func (c *NoStaleEffect) Stale(resource, scope string, fence uint64) bool {
-	return fence < c.highest[effectKey{resource, scope}]
-}

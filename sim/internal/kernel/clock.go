@@ -55,7 +55,7 @@ func (c *Clock) When(r core.Time) int64 {
 	return s.from + d/rate*million + (d%rate*million+rate-1)/rate
 }
 
-// SetRate changes the clock's rate error from instant t on.
-func (c *Clock) SetRate(t, ppm int64) {
+// setRate changes the clock's rate error from instant t on.
+func (c *Clock) setRate(t, ppm int64) {
 	c.segments = append(c.segments, segment{from: t, base: c.At(t), ppm: ppm})
 }

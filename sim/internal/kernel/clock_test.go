@@ -13,7 +13,7 @@ func TestClockKeepsItsRateThroughBends(t *testing.T) {
 	if got := c.At(1_000_000); got != 1000+1_010_000 {
 		t.Errorf("one per cent fast: %d", got)
 	}
-	c.SetRate(1_000_000, -10_000)
+	c.setRate(1_000_000, -10_000)
 	if got := c.At(2_000_000); got != 1000+1_010_000+990_000 {
 		t.Errorf("then one per cent slow: %d", got)
 	}

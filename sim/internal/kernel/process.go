@@ -235,7 +235,7 @@ func (p *Process) HoldUntil(t int64) {
 
 // SetClockRate changes the rate error of the process's clock. Its timers follow the new rate.
 func (p *Process) SetClockRate(ppm int64) {
-	p.Clock.SetRate(p.loop.Now, ppm)
+	p.Clock.setRate(p.loop.Now, ppm)
 	if p.Up && p.blocked.ForInputs && !p.Paused {
 		p.wakeBy(min(p.wakeAt, p.loop.Now+int64(time.Millisecond)))
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// IsAssignee reports whether a session is, or belongs to, the process or member to which a scope is assigned.
-func IsAssignee(x *logpb.Session, a *logpb.Assigned) bool {
+// isAssignee reports whether a session is, or belongs to, the process or member to which a scope is assigned.
+func isAssignee(x *logpb.Session, a *logpb.Assigned) bool {
 	return a != nil && addressed(x, a.MemberId, a.Process)
 }
 
@@ -23,12 +23,12 @@ func target(a interface {
 
 // unmet reports whether a scope has an assignment, and another leader or none.
 func (s *State) unmet(sc *logpb.Scope) bool {
-	return sc.GetAssigned() != nil && !IsAssignee(s.leader(sc), sc.Assigned)
+	return sc.GetAssigned() != nil && !isAssignee(s.leader(sc), sc.Assigned)
 }
 
 // reserved reports whether an assignment keeps the rebalancer away from a scope.
 func (s *State) reserved(sc *logpb.Scope) bool {
-	return sc.Assigned != nil && slices.ContainsFunc(s.Sessions, func(x *logpb.Session) bool { return IsAssignee(x, sc.Assigned) })
+	return sc.Assigned != nil && slices.ContainsFunc(s.Sessions, func(x *logpb.Session) bool { return isAssignee(x, sc.Assigned) })
 }
 
 // busy reports whether a session prepares for so many scopes that an assigned one must wait.
@@ -98,7 +98,7 @@ func (s *Step) checkAssigned(c *logpb.Assign, a *logpb.Assignment, had, sc *logp
 func (s *Step) relievesAssignee(sc *logpb.Scope) bool {
 	return slices.ContainsFunc(s.Before.Scopes, func(had *logpb.Scope) bool {
 		x := s.Before.session(had.Ask.GetPreparing())
-		return x != nil && IsAssignee(x, sc.Assigned) && s.After.scope(had.Spec.Id).GetAsk().GetPreparing() != x.Id
+		return x != nil && isAssignee(x, sc.Assigned) && s.After.scope(had.Spec.Id).GetAsk().GetPreparing() != x.Id
 	})
 }
 
@@ -162,7 +162,7 @@ func (s *Step) checkAskServes(had, sc *logpb.Scope) {
 	moves := ask.Reason == core.AskRebalance && sc.Assigned != nil &&
 		len(s.Outcome.Commands) == 1 && a.reserved(sc) && (fresh || !same(had.Assigned, sc.Assigned))
 	astray := ask.Reason == core.AskAssign &&
-		(!a.unmet(sc) || ask.ToMember != sc.Assigned.MemberId || to != nil && !IsAssignee(to, sc.Assigned))
+		(!a.unmet(sc) || ask.ToMember != sc.Assigned.MemberId || to != nil && !isAssignee(to, sc.Assigned))
 	if (moves || astray) && len(s.Outcome.Commands) == 1 || moves && !ask.Final && !s.exitsFor(a, sc) {
 		s.Fail(check.KeptAssignmentProperty, id, "at revision %d, %s is assigned to %q, and its leader is asked {%v}",
 			a.Revision, id, target(sc.Assigned), ask)
@@ -189,7 +189,7 @@ func (s *Step) checkAssigneeFollows(had, sc *logpb.Scope) {
 	}
 	for _, x := range s.After.Sessions {
 		able := x.Id != had.Leader && !x.Noted && s.canTake(x, sc)
-		if able && s.promised(had.Ask, x) && IsAssignee(x, sc.Assigned) {
+		if able && s.promised(had.Ask, x) && isAssignee(x, sc.Assigned) {
 			s.Fail(check.KeptAssignmentProperty, sc.Spec.Id, "%s was handed over for session %d, and session %d got it", sc.Spec.Id, x.Id, sc.Leader)
 		}
 	}

@@ -26,7 +26,7 @@ type contest struct {
 // stable reports whether a session is stable. All are in the zone that a scope has not left yet.
 func (c *contest) stable(x *logpb.Session) bool {
 	p := c.scope.Spec.Placement
-	return Stable(x, p, c.WallNs) || c.incumbent != nil && Zone(x, p) == Zone(c.incumbent, p)
+	return stable(x, p, c.WallNs) || c.incumbent != nil && zoneName(x, p) == zoneName(c.incumbent, p)
 }
 
 // criterion is the result of comparing two candidates in one respect. The order is negative if the first one wins.
@@ -44,12 +44,12 @@ func (c *contest) compare(x, y *logpb.Session) criterion {
 	all := []criterion{
 		{core.BasisNotResigned, falseFirst(x.Id == c.last, y.Id == c.last)},
 		{core.BasisResponsive, falseFirst(x.Noted, y.Noted)},
-		{core.BasisAssigned, falseFirst(!IsAssignee(x, sc.Assigned), !IsAssignee(y, sc.Assigned))},
+		{core.BasisAssigned, falseFirst(!isAssignee(x, sc.Assigned), !isAssignee(y, sc.Assigned))},
 		{core.BasisPreferred, falseFirst(x.MemberId != preferred, y.MemberId != preferred)},
 		{core.BasisStable, falseFirst(!c.stable(x), !c.stable(y))},
-		{core.BasisZone, cmp.Compare(ZoneRank(x, p), ZoneRank(y, p))},
+		{core.BasisZone, cmp.Compare(zoneRank(x, p), zoneRank(y, p))},
 		{core.BasisPriority, cmp.Compare(py, px)},
-		{core.BasisSpread, cmp.Compare(c.familyIn(Zone(x, p)), c.familyIn(Zone(y, p)))},
+		{core.BasisSpread, cmp.Compare(c.familyIn(zoneName(x, p)), c.familyIn(zoneName(y, p)))},
 		{core.BasisWaited, cmp.Compare(waitingSince(x, px, sc), waitingSince(y, py, sc))},
 		{core.BasisLoad, cmp.Compare(c.share(x)*int(y.Weight), c.share(y)*int(x.Weight))},
 		{core.BasisLoad, cmp.Compare((c.led[x.Id]+1)*int(y.Weight), (c.led[y.Id]+1)*int(x.Weight))},
@@ -81,7 +81,7 @@ func (c *contest) familyIn(zone string) (n int) {
 		if !changed {
 			id = c.Before.scope(sc.Spec.Id).GetLeader()
 		}
-		if id != 0 && c.Before.sameFamily(sc.Spec, c.scope.Spec) && Zone(cmp.Or(c.After.session(id), c.Before.known(id)), p) == zone {
+		if id != 0 && c.Before.sameFamily(sc.Spec, c.scope.Spec) && zoneName(cmp.Or(c.After.session(id), c.Before.known(id)), p) == zone {
 			n++
 		}
 	}
@@ -183,7 +183,7 @@ func (s *Step) checkBasis(r *core.Record) {
 	case "":
 		holds = false
 	case core.BasisAssigned:
-		holds = IsAssignee(winner, sc.Assigned)
+		holds = isAssignee(winner, sc.Assigned)
 	case core.BasisPreferred:
 		holds = winner.MemberId == sc.Spec.PreferredMember
 	case core.BasisResponsive:
@@ -201,7 +201,7 @@ func (s *Step) checkBasis(r *core.Record) {
 		holds = s.command.GetWriteLease() != nil
 	}
 	var by *logpb.Coordinator
-	if IsAssignee(winner, sc.Assigned) {
+	if isAssignee(winner, sc.Assigned) {
 		by = sc.Assigned.Coordinator
 	}
 	if !holds || d.Process != winner.Process || d.Coordinator != by.GetMemberId() || d.CoordinatorFence != by.GetFence() {

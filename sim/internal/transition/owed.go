@@ -71,7 +71,7 @@ func (s *State) expected(x *logpb.Session) int {
 func (s *Step) owesAssignee(sc *logpb.Scope) bool {
 	return s.After.unmet(sc) && s.mayOptimize(sc) && !s.After.drained(s.After.leader(sc)) &&
 		s.anyTaker(sc, func(x *logpb.Session) bool {
-			return IsAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) && !s.After.busy(x) && s.mustReceive(x, sc)
+			return isAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) && !s.After.busy(x) && s.mustReceive(x, sc)
 		})
 }
 
@@ -92,8 +92,8 @@ func (s *Step) owesZone(sc *logpb.Scope) bool {
 	}
 	return s.anyTaker(sc, func(x *logpb.Session) bool {
 		backsOff := slices.ContainsFunc(a.Scopes, func(o *logpb.Scope) bool { return slices.Contains(o.Rests, x.Id) })
-		better := ZoneRank(x, p) < ZoneRank(leader, p) || noWorse(x, leader, sc) && s.spreadsBetter(x, sc)
-		return better && Stable(x, p, s.WallNs) && x.Id != sc.ResignedBy && !backsOff && !s.anyTaker(sc, func(x *logpb.Session) bool {
+		better := zoneRank(x, p) < zoneRank(leader, p) || noWorse(x, leader, sc) && s.spreadsBetter(x, sc)
+		return better && stable(x, p, s.WallNs) && x.Id != sc.ResignedBy && !backsOff && !s.anyTaker(sc, func(x *logpb.Session) bool {
 			return !s.mustReceive(x, sc)
 		})
 	})
@@ -106,5 +106,5 @@ func (s *Step) spreadsBetter(x *logpb.Session, sc *logpb.Scope) bool {
 		return false
 	}
 	c := s.contestAgainst(leader, sc)
-	return c.familyIn(Zone(x, p)) < c.familyIn(Zone(leader, p))
+	return c.familyIn(zoneName(x, p)) < c.familyIn(zoneName(leader, p))
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// Zone returns the zone of a session under a placement. It is empty if the session has none.
-func Zone(x *logpb.Session, p *logpb.Placement) string { return x.GetLabels()[p.GetLabel()] }
+// zoneName returns the zone of a session under a placement. It is empty if the session has none.
+func zoneName(x *logpb.Session, p *logpb.Placement) string { return x.GetLabels()[p.GetLabel()] }
 
-// ZoneRank returns the place of a session's zone in the order of a placement. The lower place wins.
-func ZoneRank(x *logpb.Session, p *logpb.Placement) int {
-	at := slices.Index(p.GetValues(), Zone(x, p))
+// zoneRank returns the place of a session's zone in the order of a placement. The lower place wins.
+func zoneRank(x *logpb.Session, p *logpb.Placement) int {
+	at := slices.Index(p.GetValues(), zoneName(x, p))
 	switch {
-	case p == nil, p.Spread && (at >= 0 || len(p.Values) == 0 && Zone(x, p) != ""):
+	case p == nil, p.Spread && (at >= 0 || len(p.Values) == 0 && zoneName(x, p) != ""):
 		return 0
 	case at >= 0:
 		return at
@@ -28,8 +28,8 @@ func ZoneRank(x *logpb.Session, p *logpb.Placement) int {
 	return core.MaxZones
 }
 
-// Stable reports whether a session has been responsive for as long as a placement requires.
-func Stable(x *logpb.Session, p *logpb.Placement, wallNs int64) bool {
+// stable reports whether a session has been responsive for as long as a placement requires.
+func stable(x *logpb.Session, p *logpb.Placement, wallNs int64) bool {
 	return p == nil || time.Duration(wallNs-x.ResponsiveSinceNs).Abs() >= core.StableFor(p)
 }
 
@@ -40,7 +40,7 @@ func noWorse(x, leader *logpb.Session, sc *logpb.Scope) bool {
 	has, _ := priority(leader, sc)
 	gets, _ := priority(x, sc)
 	return (p != nil || leader.MemberId != preferred) && cmp.Or(
-		falseFirst(x.MemberId != preferred, leader.MemberId != preferred), ZoneRank(x, p)-ZoneRank(leader, p), cmp.Compare(has, gets)) <= 0
+		falseFirst(x.MemberId != preferred, leader.MemberId != preferred), zoneRank(x, p)-zoneRank(leader, p), cmp.Compare(has, gets)) <= 0
 }
 
 // sameFamily reports whether two scopes are spread together.
@@ -68,10 +68,10 @@ func (s *Step) checkResponsiveSince() {
 // checkStable checks that rebalancing moves a scope to another zone only if its successor there is stable.
 func (s *Step) checkStable(sc *logpb.Scope, from, to *logpb.Session, what string) {
 	p := sc.Spec.Placement
-	if to != nil && Zone(to, p) != Zone(from, p) && !Stable(to, p, s.WallNs) {
+	if to != nil && zoneName(to, p) != zoneName(from, p) && !stable(to, p, s.WallNs) {
 		s.Fail(check.StableZoneProperty, sc.Spec.Id,
 			"at revision %d, rebalancing %s %s to zone %q, where session %d has been responsive for %v of %v",
-			s.After.Revision, what, sc.Spec.Id, Zone(to, p), to.Id, time.Duration(s.WallNs-to.ResponsiveSinceNs), core.StableFor(p))
+			s.After.Revision, what, sc.Spec.Id, zoneName(to, p), to.Id, time.Duration(s.WallNs-to.ResponsiveSinceNs), core.StableFor(p))
 	}
 }
 
@@ -80,7 +80,7 @@ func (s *Step) checkStable(sc *logpb.Scope, from, to *logpb.Session, what string
 func (s *Step) calledOff(had *logpb.Scope, to *logpb.Session) bool {
 	p := had.Spec.Placement
 	return p != nil && had.Ask.GetReason() == core.AskRebalance &&
-		(to == nil || to.Noted || Zone(to, p) != Zone(s.Before.leader(had), p) && !Stable(to, p, s.WallNs))
+		(to == nil || to.Noted || zoneName(to, p) != zoneName(s.Before.leader(had), p) && !stable(to, p, s.WallNs))
 }
 
 // declared returns the specification that a scope has after it was declared as spec.
