@@ -68,8 +68,8 @@ func TestEveryScenarioIsClean(t *testing.T) {
 // farReaching are seeds that together have reached everything. If they no longer do, the test goes on with other seeds, and
 // logs those that are worth adding.
 var farReaching = map[Log][]uint64{
-	LogCAS:  {102, 104, 111, 112, 114, 115, 117, 122, 123, 125, 129, 131, 135, 137, 139, 148, 152, 158, 341},
-	LogRaft: {101, 102, 103, 104, 107, 111, 128, 129, 134, 146, 149, 160, 170, 174, 210, 222, 245, 256, 257, 297},
+	LogCAS:  {102, 104, 111, 112, 114, 115, 117, 118, 122, 123, 125, 126, 129, 131, 135, 137, 139, 148, 152, 153, 158, 341},
+	LogRaft: {101, 102, 103, 104, 107, 111, 128, 129, 133, 134, 146, 149, 160, 170, 174, 210, 222, 245, 256, 257, 292, 297},
 }
 
 // The default scenario must hit every probe on each log, and commit every kind of command with each of its fields.
