@@ -108,6 +108,14 @@ func (e *endless) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func TestAnEmptyFileDiffersFromAMissingOne(t *testing.T) {
+	for _, content := range []string{"", byteOrderMark} {
+		if text, err := Read(save(t, content), MaxSize); text == nil || len(text) > 0 || err != nil {
+			t.Errorf("%q: %#v, %v", content, text, err)
+		}
+	}
+}
+
 func TestReadingStopsAtTheLimit(t *testing.T) {
 	var source endless
 	_, err := ReadFrom("stream", &source, 1000)

@@ -71,6 +71,9 @@ func Decode(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(text) == 0 {
+		return []byte{}, nil // callers use nil for a missing file
+	}
 	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	number, hadReplacement := 0, bytes.Contains(data, []byte(replacement))
 	for line := range bytes.Lines(text) {
