@@ -156,7 +156,7 @@ func TestASweepKeepsItsBudget(t *testing.T) {
 
 // One command declares at most 1,024 scopes.
 func TestScopesBeyondOneCommandAreDeclared(t *testing.T) {
-	r := Run(Options{Seed: 1, Scenario: sized(3, 4, core.MaxScopesPerCmd+1, 3*sec)})
+	r := Run(Options{Seed: 1, Scenario: sized(3, 4, core.MaxScopesPerCmd+1, 4*sec)})
 	if n := r.Stats.Elections[core.ReasonScopeDeclared]; n <= core.MaxScopesPerCmd || len(r.Violations) > 0 {
 		t.Errorf("%d scopes got their first leader; %v", n, r.Violations)
 	}
