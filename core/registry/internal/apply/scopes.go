@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -361,20 +362,27 @@ func (g *Machine) unnamedByCommand(owner string) func(*scope) bool {
 // collect removes the n scopes that have been vacant longest among those that may accepts. It reports
 // whether it removed any. Their job histories stay.
 func (g *Machine) collect(among map[string]*scope, n int, may func(*scope) bool) bool {
-	var found []*scope
+	found, latest := make([]*scope, 0, 2*min(n, len(among))), int64(math.MaxInt64)
+	keepOldest := func() {
+		slices.SortFunc(found, func(a, b *scope) int {
+			if a.VacantSinceNs != b.VacantSinceNs {
+				return cmp.Compare(a.VacantSinceNs, b.VacantSinceNs)
+			}
+			return cmp.Compare(a.Spec.Id, b.Spec.Id)
+		})
+		found = found[:min(n, len(found))]
+	}
 	core.SortedKeysWhere(among, func(sc *scope) bool {
-		if may(sc) {
-			found = append(found, sc)
+		if sc.VacantSinceNs <= latest && may(sc) {
+			if found = append(found, sc); len(found) == 2*n {
+				keepOldest()
+				latest = found[n-1].VacantSinceNs
+			}
 		}
 		return false
 	})
-	slices.SortFunc(found, func(a, b *scope) int {
-		if a.VacantSinceNs != b.VacantSinceNs {
-			return cmp.Compare(a.VacantSinceNs, b.VacantSinceNs)
-		}
-		return cmp.Compare(a.Spec.Id, b.Spec.Id)
-	})
-	for _, sc := range found[:min(n, len(found))] {
+	keepOldest()
+	for _, sc := range found {
 		g.dropScope(sc, core.ReasonScopeIdle)
 	}
 	return len(found) > 0

@@ -82,6 +82,8 @@ type Roster struct {
 
 	keepsGrades bool
 	books       []gradeBook
+	// knowsAges means that allStarting is set; see [Ballot.allAreStarting].
+	knowsAges, allStarting bool
 }
 
 // of returns the roster of a scope, and keeps it for the next scope with the same candidacy lists. The candidacies, and which
@@ -198,7 +200,7 @@ func (r *Roster) gradesFor(shard gradedShard) gradeList {
 }
 
 // KeepGrades turns the cache of grades on or off. While it is on, only elections may change workers, and each must call [Roster.Regrade].
-func (r *Roster) KeepGrades(keep bool) { r.keepsGrades, r.books = keep, nil }
+func (r *Roster) KeepGrades(keep bool) { r.keepsGrades, r.books, r.knowsAges = keep, nil, false }
 
 // Regrade drops the cached grades that the election of winner has made stale.
 func (r *Roster) Regrade(g *Elector, winner *session) {

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -140,7 +141,22 @@ func (b *Ballot) StaysVacant(sc *scope, s *session) bool {
 
 // MayWait reports whether all responsive candidates of a shard are new, and its deadline has not passed.
 func (b *Ballot) MayWait(sc *scope) bool {
-	return !b.AfterResignation && !WaitIsOver(sc, b.WallNs) && !b.g.HasEligibleCandidate(sc, func(x *session) bool { return x.Noted || b.g.IsStarting(x, b.WallNs) })
+	if b.AfterResignation || WaitIsOver(sc, b.WallNs) {
+		return false
+	}
+	return b.allAreStarting(sc) || !b.g.HasEligibleCandidate(sc, func(x *session) bool { return x.Noted || b.g.IsStarting(x, b.WallNs) })
+}
+
+// allAreStarting spares each shard of a cold start a pass over all workers. It is false if the roster keeps no grades.
+func (b *Ballot) allAreStarting(sc *scope) bool {
+	r := &b.Roster
+	if !r.keepsGrades {
+		return false
+	}
+	if r.of(b.g, sc); !r.knowsAges {
+		r.knowsAges, r.allStarting = true, !slices.ContainsFunc(r.sessions, func(s *session) bool { return !b.g.IsStarting(s, b.WallNs) })
+	}
+	return r.allStarting
 }
 
 // IsStarting reports whether a session has joined so recently that other workers may follow.
