@@ -144,6 +144,7 @@ func (h *history) follow(r *core.Record) {
 	case kind == core.EventElected:
 		p := h.past(r.Scope)
 		*p = past{led: true, fence: max(p.fence, r.Fence), ttl: leaderTTL(r)}
+		delete(h.idle, r.Scope)
 	case kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
 		h.vacate(r.Scope, r.WallNs, 0)
 		h.scopes[r.Scope].fresh = true
@@ -157,6 +158,7 @@ func (h *history) follow(r *core.Record) {
 		h.waiting = h.waiting || r.Reason == core.ReasonMoved
 	case kind == core.EventScopeRetired:
 		delete(h.scopes, r.Scope)
+		delete(h.idle, r.Scope)
 	}
 }
 

@@ -42,6 +42,7 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 		now, declared := g.Scope(id)
 		return !declared || now.Led != p.led
 	})
+	maps.DeleteFunc(h.idle, func(_ string, v vacancy) bool { return !h.lasts(v) })
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
 			h.vacate(id, 0, 0)
@@ -51,6 +52,9 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 
 // wake starts to time the vacancies of scopes that were idle and are wanted again. No record reports that.
 func (h *history) wake(g *registry.Registry) {
+	if _, _, vacant := g.Count(); vacant == g.IdleScopes() {
+		return
+	}
 	wallNs := time.Now().UnixNano()
 	for scope, v := range h.idle {
 		if !g.IdleAt(scope, wallNs) {
@@ -63,15 +67,18 @@ func (h *history) wake(g *registry.Registry) {
 	}
 }
 
-// setIdleAside stops timing the vacancies of idle scopes. It cannot wait until they are due, because a scope may be
-// wanted again by then.
+// setIdleAside stops timing the vacancies of idle scopes, and forgets those that are over. It cannot wait until they are due,
+// because a scope may be wanted again by then.
 func (h *history) setIdleAside(g *registry.Registry) {
 	if h.idle == nil {
 		h.idle = map[string]vacancy{}
 	}
 	wallNs := time.Now().UnixNano()
 	setAside := func(v vacancy) bool {
-		idle := g.IdleAt(v.scope, wallNs) && h.lasts(v)
+		if !h.lasts(v) {
+			return true
+		}
+		idle := g.IdleAt(v.scope, wallNs)
 		if idle {
 			h.idle[v.scope] = v
 		}
