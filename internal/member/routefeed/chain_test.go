@@ -18,7 +18,7 @@ func TestEachChangeIsEncodedOnceForRoutersOutOfStep(t *testing.T) {
 		cursors, seen := slices.Repeat([]core.Cursor{n.End()}, 2*groups), map[*Message]bool{}
 		for change := range changes {
 			n.do(fmt.Sprint("declare s", change))
-			time.Sleep(Heartbeat / groups) // the pace of an overloaded node
+			time.Sleep(Heartbeat / groups) // the pace of a mass move
 			for i := change % groups; i < len(cursors); i += groups {
 				for cursors[i] != n.End() {
 					m := coretest.Must(n.Update("", cursors[i], cursors[i]))

@@ -216,6 +216,27 @@ func TestRoutersShareEncodingsAndAnIdleOneDoesNotWait(t *testing.T) {
 	})
 }
 
+func TestAMassMoveReachesManyRoutersInFewUpdates(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := serveCounted(t, 100)
+		session, routers := n.work("first"), make([]*testRouter, 100)
+		for i := range routers {
+			routers[i] = newRouter(n, "shard/*")
+			routers[i].connect(t)
+		}
+		r := routers[0]
+		r.catchUp(t)
+		r.updates = 0
+		for range 20 {
+			session = n.moveAll(session, 1)
+			time.Sleep(50 * time.Millisecond)
+		}
+		if r.catchUp(t); r.updates > 5 {
+			t.Errorf("20 moves of 100 shards in a second took %d updates", r.updates)
+		}
+	})
+}
+
 func TestACursorOfAnotherHistoryGetsASnapshot(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := serveCounted(t, 5)

@@ -33,8 +33,8 @@ const (
 	// or of maxPace if that is less. A mass move then costs the node about 2,000 messages a second, however it is divided.
 	burstUpdates           = 4
 	pacePerRouter, maxPace = 500 * time.Microsecond, 100 * time.Millisecond
-	// overloadedPaces is how many of those intervals follow each update while the cluster is overloaded.
-	overloadedPaces = 8
+	// An update of more than massBytes, about ten routes, is part of a mass move. It is followed by a pause of massPaces such intervals.
+	massBytes, massPaces = 400, 8
 )
 
 type routeStream = grpc.BidiStreamingServer[controlpb.FollowRoutesRequest, controlpb.RouteBatch]
@@ -184,7 +184,7 @@ func (r *router) sendUpdates(ctx context.Context, at core.Cursor, completesSnaps
 			if err := r.sendBatches(ctx, m.Batches); err != nil {
 				return err
 			}
-			r.pace(ctx)
+			r.pace(ctx, m)
 		}
 		if at.Compare(end) < 0 { // a shared update lacked the latest records
 			continue
@@ -231,11 +231,11 @@ func (r *router) awaitRoom(ctx context.Context) (err error) {
 	return err
 }
 
-// pace pauses a busy stream. All such streams continue at the same moment, so that they share their next update.
-func (r *router) pace(ctx context.Context) {
+// pace pauses a busy stream after an update. All such streams continue at the same moment, so that they share their next update.
+func (r *router) pace(ctx context.Context, sent *routefeed.Message) {
 	interval := min(time.Duration(r.s.routers.Load())*pacePerRouter, maxPace)
-	if r.s.overloaded() {
-		backoff.Sleep(ctx, untilMultiple(min(overloadedPaces*interval, routefeed.Heartbeat)))
+	if slices.ContainsFunc(sent.Batches, func(b routefeed.Batch) bool { return len(b.Data) > massBytes }) {
+		backoff.Sleep(ctx, untilMultiple(min(massPaces*interval, routefeed.Heartbeat)))
 	} else if !r.spend(2 * interval) {
 		backoff.Sleep(ctx, untilMultiple(interval))
 	}
@@ -304,9 +304,4 @@ func (s routeSource) Records(after core.Cursor) (records []*core.Record, end cor
 		records, end = slices.Clone(records), g.EndCursor()
 	})
 	return records, end, ok
-}
-
-func (s *Server) overloaded() (is bool) {
-	s.o.Source.View(func(_ *registry.Registry, status replica.Status) { is = status.Overloaded })
-	return is
 }
