@@ -453,6 +453,288 @@ func (x *RunObstacle) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+type BatchCallsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 100 calls.
+	Calls         []*BatchCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCallsRequest) Reset() {
+	*x = BatchCallsRequest{}
+	mi := &file_leadership_run_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCallsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCallsRequest) ProtoMessage() {}
+
+func (x *BatchCallsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_run_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCallsRequest.ProtoReflect.Descriptor instead.
+func (*BatchCallsRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_run_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BatchCallsRequest) GetCalls() []*BatchCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+// BatchCall is one call of a batch. It must have exactly one field.
+type BatchCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A call of TakeRun. It must not have wait, which would delay the other calls.
+	Take *TakeRunRequest `protobuf:"bytes,1,opt,name=take,proto3" json:"take,omitempty"`
+	// A call of Resign.
+	Resign        *ResignRequest `protobuf:"bytes,2,opt,name=resign,proto3" json:"resign,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCall) Reset() {
+	*x = BatchCall{}
+	mi := &file_leadership_run_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCall) ProtoMessage() {}
+
+func (x *BatchCall) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_run_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCall.ProtoReflect.Descriptor instead.
+func (*BatchCall) Descriptor() ([]byte, []int) {
+	return file_leadership_run_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BatchCall) GetTake() *TakeRunRequest {
+	if x != nil {
+		return x.Take
+	}
+	return nil
+}
+
+func (x *BatchCall) GetResign() *ResignRequest {
+	if x != nil {
+		return x.Resign
+	}
+	return nil
+}
+
+type BatchCallsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The result of each call, in the order of the request.
+	Results       []*BatchResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCallsResponse) Reset() {
+	*x = BatchCallsResponse{}
+	mi := &file_leadership_run_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCallsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCallsResponse) ProtoMessage() {}
+
+func (x *BatchCallsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_run_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCallsResponse.ProtoReflect.Descriptor instead.
+func (*BatchCallsResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_run_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BatchCallsResponse) GetResults() []*BatchResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// BatchResult is the result of one call of a batch. It has exactly one field.
+type BatchResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The response of TakeRun.
+	Take *TakeRunResponse `protobuf:"bytes,1,opt,name=take,proto3" json:"take,omitempty"`
+	// The response of Resign.
+	Resign *ResignResponse `protobuf:"bytes,2,opt,name=resign,proto3" json:"resign,omitempty"`
+	// The error of the call. A retry may be sent alone, under the same request id.
+	Refusal       *BatchRefusal `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResult) Reset() {
+	*x = BatchResult{}
+	mi := &file_leadership_run_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResult) ProtoMessage() {}
+
+func (x *BatchResult) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_run_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
+func (*BatchResult) Descriptor() ([]byte, []int) {
+	return file_leadership_run_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BatchResult) GetTake() *TakeRunResponse {
+	if x != nil {
+		return x.Take
+	}
+	return nil
+}
+
+func (x *BatchResult) GetResign() *ResignResponse {
+	if x != nil {
+		return x.Resign
+	}
+	return nil
+}
+
+func (x *BatchResult) GetRefusal() *BatchRefusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+// BatchRefusal is the error of one call of a batch.
+type BatchRefusal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of the codes in docs/reference/errors.md.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// Describes the error for people.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The field of the call that caused the error, if any.
+	Field string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	// How long to wait before a retry. It is set only for temporary errors.
+	RetryAfter    *durationpb.Duration `protobuf:"bytes,4,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchRefusal) Reset() {
+	*x = BatchRefusal{}
+	mi := &file_leadership_run_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRefusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRefusal) ProtoMessage() {}
+
+func (x *BatchRefusal) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_run_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRefusal.ProtoReflect.Descriptor instead.
+func (*BatchRefusal) Descriptor() ([]byte, []int) {
+	return file_leadership_run_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *BatchRefusal) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *BatchRefusal) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BatchRefusal) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *BatchRefusal) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return nil
+}
+
 var File_leadership_run_proto protoreflect.FileDescriptor
 
 const file_leadership_run_proto_rawDesc = "" +
@@ -499,9 +781,28 @@ const file_leadership_run_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1b\n" +
 	"\tmember_id\x18\x03 \x01(\tR\bmemberId\x120\n" +
-	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since2\x97\x01\n" +
+	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"O\n" +
+	"\x11BatchCallsRequest\x12:\n" +
+	"\x05calls\x18\x01 \x03(\v2$.omnirelay.mesh.control.v1.BatchCallR\x05calls\"\x8c\x01\n" +
+	"\tBatchCall\x12=\n" +
+	"\x04take\x18\x01 \x01(\v2).omnirelay.mesh.control.v1.TakeRunRequestR\x04take\x12@\n" +
+	"\x06resign\x18\x02 \x01(\v2(.omnirelay.mesh.control.v1.ResignRequestR\x06resign\"V\n" +
+	"\x12BatchCallsResponse\x12@\n" +
+	"\aresults\x18\x01 \x03(\v2&.omnirelay.mesh.control.v1.BatchResultR\aresults\"\xd3\x01\n" +
+	"\vBatchResult\x12>\n" +
+	"\x04take\x18\x01 \x01(\v2*.omnirelay.mesh.control.v1.TakeRunResponseR\x04take\x12A\n" +
+	"\x06resign\x18\x02 \x01(\v2).omnirelay.mesh.control.v1.ResignResponseR\x06resign\x12A\n" +
+	"\arefusal\x18\x03 \x01(\v2'.omnirelay.mesh.control.v1.BatchRefusalR\arefusal\"\x8e\x01\n" +
+	"\fBatchRefusal\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
+	"\x05field\x18\x03 \x01(\tR\x05field\x12:\n" +
+	"\vretry_after\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter2\xa3\x02\n" +
 	"\x14LeadershipRunService\x12\x7f\n" +
-	"\aTakeRun\x12).omnirelay.mesh.control.v1.TakeRunRequest\x1a*.omnirelay.mesh.control.v1.TakeRunResponse\"\x1d\x82\xd3\xe4\x93\x02\x17:\x01*\"\x12/control/jobs/takeB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
+	"\aTakeRun\x12).omnirelay.mesh.control.v1.TakeRunRequest\x1a*.omnirelay.mesh.control.v1.TakeRunResponse\"\x1d\x82\xd3\xe4\x93\x02\x17:\x01*\"\x12/control/jobs/take\x12\x89\x01\n" +
+	"\n" +
+	"BatchCalls\x12,.omnirelay.mesh.control.v1.BatchCallsRequest\x1a-.omnirelay.mesh.control.v1.BatchCallsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18:\x01*\"\x13/control/jobs/batchB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 
 var (
 	file_leadership_run_proto_rawDescOnce sync.Once
@@ -515,37 +816,54 @@ func file_leadership_run_proto_rawDescGZIP() []byte {
 	return file_leadership_run_proto_rawDescData
 }
 
-var file_leadership_run_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_leadership_run_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_leadership_run_proto_goTypes = []any{
 	(*TakeRunRequest)(nil),        // 0: omnirelay.mesh.control.v1.TakeRunRequest
 	(*TakeRunResponse)(nil),       // 1: omnirelay.mesh.control.v1.TakeRunResponse
 	(*RunObstacle)(nil),           // 2: omnirelay.mesh.control.v1.RunObstacle
-	(*durationpb.Duration)(nil),   // 3: google.protobuf.Duration
-	(*Wish)(nil),                  // 4: omnirelay.mesh.control.v1.Wish
-	(*OpenSessionRequest)(nil),    // 5: omnirelay.mesh.control.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),   // 6: omnirelay.mesh.control.v1.OpenSessionResponse
-	(*Grant)(nil),                 // 7: omnirelay.mesh.control.v1.Grant
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
+	(*BatchCallsRequest)(nil),     // 3: omnirelay.mesh.control.v1.BatchCallsRequest
+	(*BatchCall)(nil),             // 4: omnirelay.mesh.control.v1.BatchCall
+	(*BatchCallsResponse)(nil),    // 5: omnirelay.mesh.control.v1.BatchCallsResponse
+	(*BatchResult)(nil),           // 6: omnirelay.mesh.control.v1.BatchResult
+	(*BatchRefusal)(nil),          // 7: omnirelay.mesh.control.v1.BatchRefusal
+	(*durationpb.Duration)(nil),   // 8: google.protobuf.Duration
+	(*Wish)(nil),                  // 9: omnirelay.mesh.control.v1.Wish
+	(*OpenSessionRequest)(nil),    // 10: omnirelay.mesh.control.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),   // 11: omnirelay.mesh.control.v1.OpenSessionResponse
+	(*Grant)(nil),                 // 12: omnirelay.mesh.control.v1.Grant
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*ResignRequest)(nil),         // 14: omnirelay.mesh.control.v1.ResignRequest
+	(*ResignResponse)(nil),        // 15: omnirelay.mesh.control.v1.ResignResponse
 }
 var file_leadership_run_proto_depIdxs = []int32{
-	3,  // 0: omnirelay.mesh.control.v1.TakeRunRequest.period:type_name -> google.protobuf.Duration
-	3,  // 1: omnirelay.mesh.control.v1.TakeRunRequest.max_run_time:type_name -> google.protobuf.Duration
-	3,  // 2: omnirelay.mesh.control.v1.TakeRunRequest.overdue_after:type_name -> google.protobuf.Duration
-	4,  // 3: omnirelay.mesh.control.v1.TakeRunRequest.stand:type_name -> omnirelay.mesh.control.v1.Wish
-	5,  // 4: omnirelay.mesh.control.v1.TakeRunRequest.open:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
-	3,  // 5: omnirelay.mesh.control.v1.TakeRunRequest.timeout:type_name -> google.protobuf.Duration
-	3,  // 6: omnirelay.mesh.control.v1.TakeRunRequest.wait:type_name -> google.protobuf.Duration
-	6,  // 7: omnirelay.mesh.control.v1.TakeRunResponse.session:type_name -> omnirelay.mesh.control.v1.OpenSessionResponse
+	8,  // 0: omnirelay.mesh.control.v1.TakeRunRequest.period:type_name -> google.protobuf.Duration
+	8,  // 1: omnirelay.mesh.control.v1.TakeRunRequest.max_run_time:type_name -> google.protobuf.Duration
+	8,  // 2: omnirelay.mesh.control.v1.TakeRunRequest.overdue_after:type_name -> google.protobuf.Duration
+	9,  // 3: omnirelay.mesh.control.v1.TakeRunRequest.stand:type_name -> omnirelay.mesh.control.v1.Wish
+	10, // 4: omnirelay.mesh.control.v1.TakeRunRequest.open:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
+	8,  // 5: omnirelay.mesh.control.v1.TakeRunRequest.timeout:type_name -> google.protobuf.Duration
+	8,  // 6: omnirelay.mesh.control.v1.TakeRunRequest.wait:type_name -> google.protobuf.Duration
+	11, // 7: omnirelay.mesh.control.v1.TakeRunResponse.session:type_name -> omnirelay.mesh.control.v1.OpenSessionResponse
 	2,  // 8: omnirelay.mesh.control.v1.TakeRunResponse.obstacle:type_name -> omnirelay.mesh.control.v1.RunObstacle
-	7,  // 9: omnirelay.mesh.control.v1.TakeRunResponse.grant:type_name -> omnirelay.mesh.control.v1.Grant
-	8,  // 10: omnirelay.mesh.control.v1.RunObstacle.since:type_name -> google.protobuf.Timestamp
-	0,  // 11: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:input_type -> omnirelay.mesh.control.v1.TakeRunRequest
-	1,  // 12: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:output_type -> omnirelay.mesh.control.v1.TakeRunResponse
-	12, // [12:13] is the sub-list for method output_type
-	11, // [11:12] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	12, // 9: omnirelay.mesh.control.v1.TakeRunResponse.grant:type_name -> omnirelay.mesh.control.v1.Grant
+	13, // 10: omnirelay.mesh.control.v1.RunObstacle.since:type_name -> google.protobuf.Timestamp
+	4,  // 11: omnirelay.mesh.control.v1.BatchCallsRequest.calls:type_name -> omnirelay.mesh.control.v1.BatchCall
+	0,  // 12: omnirelay.mesh.control.v1.BatchCall.take:type_name -> omnirelay.mesh.control.v1.TakeRunRequest
+	14, // 13: omnirelay.mesh.control.v1.BatchCall.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
+	6,  // 14: omnirelay.mesh.control.v1.BatchCallsResponse.results:type_name -> omnirelay.mesh.control.v1.BatchResult
+	1,  // 15: omnirelay.mesh.control.v1.BatchResult.take:type_name -> omnirelay.mesh.control.v1.TakeRunResponse
+	15, // 16: omnirelay.mesh.control.v1.BatchResult.resign:type_name -> omnirelay.mesh.control.v1.ResignResponse
+	7,  // 17: omnirelay.mesh.control.v1.BatchResult.refusal:type_name -> omnirelay.mesh.control.v1.BatchRefusal
+	8,  // 18: omnirelay.mesh.control.v1.BatchRefusal.retry_after:type_name -> google.protobuf.Duration
+	0,  // 19: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:input_type -> omnirelay.mesh.control.v1.TakeRunRequest
+	3,  // 20: omnirelay.mesh.control.v1.LeadershipRunService.BatchCalls:input_type -> omnirelay.mesh.control.v1.BatchCallsRequest
+	1,  // 21: omnirelay.mesh.control.v1.LeadershipRunService.TakeRun:output_type -> omnirelay.mesh.control.v1.TakeRunResponse
+	5,  // 22: omnirelay.mesh.control.v1.LeadershipRunService.BatchCalls:output_type -> omnirelay.mesh.control.v1.BatchCallsResponse
+	21, // [21:23] is the sub-list for method output_type
+	19, // [19:21] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_leadership_run_proto_init() }
@@ -560,7 +878,7 @@ func file_leadership_run_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_run_proto_rawDesc), len(file_leadership_run_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

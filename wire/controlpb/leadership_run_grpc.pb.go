@@ -21,7 +21,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	LeadershipRunService_TakeRun_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipRunService/TakeRun"
+	LeadershipRunService_TakeRun_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipRunService/TakeRun"
+	LeadershipRunService_BatchCalls_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipRunService/BatchCalls"
 )
 
 // LeadershipRunServiceClient is the client API for LeadershipRunService service.
@@ -34,6 +35,10 @@ type LeadershipRunServiceClient interface {
 	// TakeRun opens a session if necessary, has it elected and begins a run, or says what to do instead. Report the result
 	// of the run in ResignRequest.finished.
 	TakeRun(ctx context.Context, in *TakeRunRequest, opts ...grpc.CallOption) (*TakeRunResponse, error)
+	// BatchCalls executes several calls of TakeRun and Resign in one request, and answers when all have ended. They run
+	// concurrently, in any order, and each as if it had been sent alone: it has its own request id and result, and counts
+	// against the caller's rate. Direct mode refuses it as unsupported.
+	BatchCalls(ctx context.Context, in *BatchCallsRequest, opts ...grpc.CallOption) (*BatchCallsResponse, error)
 }
 
 type leadershipRunServiceClient struct {
@@ -54,6 +59,16 @@ func (c *leadershipRunServiceClient) TakeRun(ctx context.Context, in *TakeRunReq
 	return out, nil
 }
 
+func (c *leadershipRunServiceClient) BatchCalls(ctx context.Context, in *BatchCallsRequest, opts ...grpc.CallOption) (*BatchCallsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BatchCallsResponse)
+	err := c.cc.Invoke(ctx, LeadershipRunService_BatchCalls_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LeadershipRunServiceServer is the server API for LeadershipRunService service.
 // All implementations must embed UnimplementedLeadershipRunServiceServer
 // for forward compatibility.
@@ -64,6 +79,10 @@ type LeadershipRunServiceServer interface {
 	// TakeRun opens a session if necessary, has it elected and begins a run, or says what to do instead. Report the result
 	// of the run in ResignRequest.finished.
 	TakeRun(context.Context, *TakeRunRequest) (*TakeRunResponse, error)
+	// BatchCalls executes several calls of TakeRun and Resign in one request, and answers when all have ended. They run
+	// concurrently, in any order, and each as if it had been sent alone: it has its own request id and result, and counts
+	// against the caller's rate. Direct mode refuses it as unsupported.
+	BatchCalls(context.Context, *BatchCallsRequest) (*BatchCallsResponse, error)
 	mustEmbedUnimplementedLeadershipRunServiceServer()
 }
 
@@ -76,6 +95,9 @@ type UnimplementedLeadershipRunServiceServer struct{}
 
 func (UnimplementedLeadershipRunServiceServer) TakeRun(context.Context, *TakeRunRequest) (*TakeRunResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TakeRun not implemented")
+}
+func (UnimplementedLeadershipRunServiceServer) BatchCalls(context.Context, *BatchCallsRequest) (*BatchCallsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BatchCalls not implemented")
 }
 func (UnimplementedLeadershipRunServiceServer) mustEmbedUnimplementedLeadershipRunServiceServer() {}
 func (UnimplementedLeadershipRunServiceServer) testEmbeddedByValue()                              {}
@@ -116,6 +138,24 @@ func _LeadershipRunService_TakeRun_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LeadershipRunService_BatchCalls_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BatchCallsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipRunServiceServer).BatchCalls(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipRunService_BatchCalls_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipRunServiceServer).BatchCalls(ctx, req.(*BatchCallsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // LeadershipRunService_ServiceDesc is the grpc.ServiceDesc for LeadershipRunService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -126,6 +166,10 @@ var LeadershipRunService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TakeRun",
 			Handler:    _LeadershipRunService_TakeRun_Handler,
+		},
+		{
+			MethodName: "BatchCalls",
+			Handler:    _LeadershipRunService_BatchCalls_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -166,6 +166,10 @@ func (s *fakeService) TakeRun(ctx context.Context, r *controlpb.TakeRunRequest) 
 	return ask[*controlpb.TakeRunResponse](s, ctx, r)
 }
 
+func (s *fakeService) BatchCalls(ctx context.Context, r *controlpb.BatchCallsRequest) (*controlpb.BatchCallsResponse, error) {
+	return ask[*controlpb.BatchCallsResponse](s, ctx, r)
+}
+
 func (s *fakeService) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
 	return ask[*controlpb.AwaitKeyResponse](s, ctx, r)
 }

@@ -148,6 +148,9 @@ func TestTheDescriptionHolds(t *testing.T) {
 			if !ok {
 				t.Errorf("%s is not described", field.FullName())
 			}
+			if field.IsList() {
+				p, _ = p["items"].(map[string]any)
+			}
 			if strings.HasSuffix(field.Kind().String(), "64") && p["type"] != "integer" {
 				t.Errorf("%s is described as %v, and written as a number", field.FullName(), p["type"])
 			}
