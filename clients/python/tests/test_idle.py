@@ -1,19 +1,34 @@
-"""What each tick of an idle leader notices. The test moves the clock, lets the ticks pass one by one, and plays the node."""
+"""What wakes an idle leader. The test moves the clock, decides when the alarm checks it, and plays the node."""
 
+import math
 import queue
 import threading
+import unittest
 from unittest import mock
 
-from leadership import Options, Scope, _clock, _native
+from leadership import Options, Scope, _alarm, _clock, _native
+from leadership._alarm import Alarm
 from leadership._campaign import Campaign
 from leadership._identity import identify
 from leadership._nodes import Nodes, Unavailable
 from leadership._options import Json
 from leadership._state import Tenure
 
-from .support import PATIENCE, Case, until
+from .support import PATIENCE, Case, background, until
 
 TTL, TICK = 2, 0.05
+
+FORKS = """
+import os
+from leadership import _alarm, _clock
+alarm = _alarm.Alarm(1)
+alarm.set(_clock.now() + 1000)
+if not os.fork():
+    alarm.set(0)
+    os._exit(0)
+os.wait()
+print(open(f"/proc/self/fdinfo/{alarm._timer.fileno()}").read())
+"""
 
 
 class IdleTest(Case):
@@ -26,17 +41,19 @@ class IdleTest(Case):
         self.enterContext(mock.patch.object(Nodes, "post", autospec=True, side_effect=self.post))
         options: Options = {"endpoints": ["https://127.0.0.1:1"], "bearer": "b", "member": "m", "witness": "off", "ttl": TTL}
         self.campaign = campaign = Campaign(identify([Scope("a")], options), {**options, "stop": self.stop, "grace": 0.1})
-        self.enterContext(mock.patch.object(_native, "sleep", self.sleep))
+        self.enterContext(mock.patch.object(_alarm, "_timer_calls", None))
+        self.enterContext(mock.patch.object(_native, "block", self.sleep))
         campaign.start()
         self.addCleanup(until, campaign.is_closed)
         self.addCleanup(self.steps.release, 1000)
+        self.addCleanup(lambda: setattr(self, "now", self.now + TTL))
         self.addCleanup(campaign.close, idle=True)
         tenure = campaign.monitor.wait(campaign.next_tenure)
         assert isinstance(tenure, Tenure)
         self.tenure = tenure
         self.assertEqual([self.requests.get_nowait() for _ in range(2)], ["sessions", "keepalive"])
         self.sleeps.acquire()
-        self.tick(0)
+        self.tick()
 
     def sleep(self, seconds: float) -> None:
         if seconds <= TICK:  # a tick that became longer would never end
@@ -58,24 +75,25 @@ class IdleTest(Case):
         view = {"revision": 1, "live": True, "grants": [{"token": {"scope": "a", "fenceToken": 1}}]}
         return {"session": 1, "revision": 1, "lease": f"{TTL}s", "view": view}
 
-    def test_ticks_wake_no_other_thread_until_a_keepalive_is_due(self) -> None:
-        woken = mock.Mock()
+    def test_a_renewal_in_time_wakes_no_other_thread(self) -> None:
+        woken, session = mock.Mock(), self.campaign.state.session
         with self.campaign.monitor.lock:
             self.campaign.monitor.wakers.add(woken)
-        for _ in range(6):
-            self.tick()
-        woken.assert_not_called()
-        self.tick(1.5 * TICK)
-        self.assertEqual(self.requests.get(timeout=PATIENCE), "keepalive")
+        for _ in range(3):
+            self.tick(TTL / 5)
+            self.assertEqual(self.requests.get(timeout=PATIENCE), "keepalive")
+            until(lambda: session.renewed_at == self.now)
+            with self.campaign.monitor.lock:  # the renewal is complete
+                woken.assert_not_called()
 
     def test_the_next_tick_notices_the_stop_event(self) -> None:
         self.stop.set()
         self.tick(0)
         self.assertEqual(self.tenure.reason, "the call is stopping")
 
-    def test_the_next_tick_notices_that_a_signal_has_interrupted_the_caller(self) -> None:
+    def test_a_caller_that_a_signal_has_interrupted_is_noticed(self) -> None:
         self.campaign.has_left = True
-        self.tick(0)
+        self.tick(TTL * 2 / 5)
         self.assertEqual(self.tenure.reason, "the call is stopping")
 
     # After a pause or a suspension, the clock has moved by much more than the tick has slept.
@@ -100,7 +118,7 @@ class IdleTest(Case):
             self.campaign.end_lease("a")
             self.tick(3 * TICK)
             self.assertEqual(self.requests.get(timeout=PATIENCE), "resign")
-            self.tick(0)
+            self.tick(2 * TICK)
             until(lambda: logs.records)
 
     def test_a_back_off_ends_between_keepalives(self) -> None:
@@ -108,3 +126,28 @@ class IdleTest(Case):
         self.assertEqual(self.requests.get(timeout=PATIENCE), "resign")
         self.tick(3 * TICK)
         self.assertEqual(self.requests.get(timeout=PATIENCE), "resign")
+
+
+class AlarmTest(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.alarm = Alarm(TICK)
+        self.addCleanup(self.alarm.close)
+        self.alarm.set(_clock.now() + 10 * PATIENCE)
+
+    def test_another_thread_can_bring_it_forward(self) -> None:
+        waiting = background(lambda: self.alarm.wait(None))
+        self.assertRaises(TimeoutError, waiting.result, TICK)
+        self.alarm.set(-math.inf)
+        waiting.result(PATIENCE)
+
+    def test_an_urgent_matter_ends_the_wait(self) -> None:
+        answers = iter([False, False, True])
+        background(lambda: self.alarm.wait(answers.__next__)).result(PATIENCE)
+        self.assertEqual(list(answers), [])
+
+    @unittest.skipUnless(_alarm._timer_calls, "it needs timerfd")
+    def test_it_counts_suspended_time_and_a_forked_child_cannot_move_it(self) -> None:
+        program = self.python(FORKS)
+        program.expect(r"clockid:\s+7\n")  # CLOCK_BOOTTIME
+        self.assertGreater(int(program.expect(r"it_value: \((\d+)")[1]), 500)

@@ -3,19 +3,19 @@
 import http.client
 import unittest
 
-from leadership._link import _decode
+from leadership._http import decode
 
 PLAIN = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 2\r\nDate: today\r\n\r\n{}"
 
 
 class ResponseTest(unittest.TestCase):
     def read(self, received: bytes) -> tuple[int, bool, bytes] | None:
-        response = _decode(received, is_all=False)
+        response = decode(received, is_all=False)
         return (response.status, response.will_close, response.read(100)) if response else None
 
     def test_a_plain_response_takes_the_shortcut_once_it_is_whole(self) -> None:
         for whole in PLAIN, PLAIN.replace(b"Content-Length", b"content-length"):
-            self.assertNotIsInstance(_decode(whole, is_all=False), http.client.HTTPResponse)
+            self.assertNotIsInstance(decode(whole, is_all=False), http.client.HTTPResponse)
             self.assertEqual(self.read(whole), (200, False, b"{}"))
             for size in range(len(whole)):
                 self.assertIsNone(self.read(whole[:size]))

@@ -46,11 +46,11 @@ class _Mirror:
             self._text[:] = tenure.reason.encode()[: len(self._text)].ljust(len(self._text), b"\0")
             self.numbers[_UNTIL] = -math.inf
             for monitor in monitors:
-                monitor.wakers.discard(publish)
+                monitor.observers.discard(publish)
 
         tenure.on_end.insert(0, publish)
         for monitor in monitors:
-            monitor.wakers.add(publish)
+            monitor.observers.add(publish)
         publish()
 
     def reason(self) -> str:

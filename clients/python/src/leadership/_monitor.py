@@ -30,11 +30,13 @@ class Monitor:
         self.gate = gate or self.lock
         self._pid = os.getpid()
         self.wakers: set[Callable[[], None]] = set()
+        self.observers: set[Callable[[], None]] = set()  # they wake no thread
 
-    def notify(self) -> None:
+    def notify(self, *, only_observers: bool = False) -> None:
+        """A change that no waiter can be waiting for, such as a longer lease, concerns only the observers."""
         with self.lock:
-            for wake in tuple(self.wakers):  # one may remove itself
-                wake()
+            for call in (*self.observers, *(() if only_observers else self.wakers)):  # one may remove itself
+                call()
 
     def wait(self, poll: Callable[[], T | None], next_due: Callable[[], float] = lambda: math.inf) -> T:
         """Call poll under the lock after every notification, and return its first true result.

@@ -42,7 +42,8 @@ class Renewal:
         self._cluster, self._monitor, self._state, self._witness = cluster, monitor, state, witness
         self._session, self._views, self._failed, self._survives = state.session, views, failed, survives
         self._timeout = min(ttl / 2, _ANSWER_WITHIN)
-        self._interval = ttl / 5 - tick  # a wait can last one tick longer
+        self._interval = ttl / 5
+        self._patience = self._interval - tick  # for an answer; tick may be called that much later
         self._open: list[Nodes] = []  # each is in use by a thread
         self._active: list[Nodes] = []  # the other open connections only wait for their last answer
         self._number, self._first_due = 0, _clock.now() + ttl  # without a keepalive by then, the session has probably expired
@@ -61,15 +62,16 @@ class Renewal:
             return
         with contextlib.suppress(RuntimeError):  # Python starts no threads while it exits
             if now >= self._slow_at:
-                self._slow_at, self._warm_at = now + self._interval, 0
+                self._slow_at, self._warm_at = now + self._patience, 0
                 self._activate(self._take_spare(), follows_failure=True)
             elif self._warms and now >= self._warm_at and self._slow_at == math.inf and len(self._open) == 1:
                 self._warm_at = now + _WARM_EVERY
                 self._spawn(self._take_spare(), Nodes.keep_warm)
 
     def idle_until(self) -> float:
-        """Return the time before which neither a keepalive nor tick has anything to do. The caller must hold the lock."""
-        return min(self._next_at, self._warm_at) if self._warms else self._next_at
+        """Return the time before which tick has nothing to do. The caller must hold the lock."""
+        late_at = self._next_at + self._patience if self._slow_at == math.inf else self._slow_at
+        return min(late_at, self._warm_at) if self._warms else late_at
 
     def _take_spare(self) -> Nodes:
         spare, self._spare = self._spare, None
@@ -125,7 +127,7 @@ class Renewal:
         with self._monitor.lock:
             if self._session.ended or nodes not in self._active:
                 return None
-            patience = self._interval if len(self._active) == 1 else max(self._interval, CONNECT_WITHIN)
+            patience = self._patience if len(self._active) == 1 else max(self._patience, CONNECT_WITHIN)
             self._number, self._slow_at = self._number + 1, _clock.now() + patience  # rule 8
             return self._number
 
@@ -148,16 +150,19 @@ class Renewal:
             nodes.sleep(self._interval / 4)
             return False
         with self._monitor.lock:
-            now = _clock.now()
+            now, position = _clock.now(), session.position
+            was_steady = session.until is not None and self._active == [nodes] and self._state.is_settled()
             self._state.acknowledged(session, sent, float(answer["lease"].removesuffix("s")), now)
             if view := answer.get("view"):
                 self._state.viewed(session, view, now)
+            is_routine = was_steady and session.position == position and self._state.is_settled()
             if nodes in self._active and not session.ended:
                 self._active, self._slow_at, self._next_at = [nodes], math.inf, sent + self._interval
                 if follows_failure:
                     self._warm_at = 0
                     nodes.steer()
                     self._views.interrupt()
-            self._monitor.notify()
-        self._monitor.wait(lambda: session.ended or nodes not in self._active or _clock.now() >= sent + self._interval)
+            self._monitor.notify(only_observers=is_routine)
+        due = sent + self._interval
+        self._monitor.wait(lambda: session.ended or nodes not in self._active or _clock.now() >= due, lambda: due)
         return True

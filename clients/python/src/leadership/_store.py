@@ -2,7 +2,6 @@
 
 import _socket
 import http.client
-import io
 import logging
 import os
 import re
@@ -18,7 +17,6 @@ from ._options import ClusterOptions, seconds
 from ._outage import Outage
 from ._overtime import Contact
 from ._secrets import masked
-from ._tls import Reader
 
 DEFAULT_TTL = 4  # seconds
 
@@ -128,13 +126,7 @@ def _program_name() -> str:
 
 
 class _Stream:
-    """As much of a socket as http.client uses, on one that gevent and eventlet have not patched."""
+    """As much of a socket as a connection uses, on one that gevent and eventlet have not patched."""
 
     def __init__(self, plain: _socket.socket) -> None:
-        self.recv, self.sendall = plain.recv, plain.sendall
-
-    def makefile(self, mode: str) -> io.BufferedReader:
-        return io.BufferedReader(Reader(self.recv))
-
-    def close(self) -> None:
-        """Leave the socket open, because http.client calls this before it reads the last response."""
+        self.recv, self.sendall, self.close = plain.recv, plain.sendall, plain.close

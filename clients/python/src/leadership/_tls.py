@@ -11,7 +11,7 @@ from . import _fork_gate, _native, _resolver
 
 T = TypeVar("T")
 
-_CHUNK = 1 << 16  # bytes
+CHUNK = 1 << 16  # bytes
 
 
 def connect(
@@ -39,12 +39,16 @@ class _Stream:
     def __init__(self, plain: _socket.socket, context: ssl.SSLContext, host: str) -> None:
         self._plain, self._incoming, self._outgoing = plain, ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = _fork_gate.records.call(context.wrap_bio, self._incoming, self._outgoing, server_hostname=host)
+        self._has_asked = False  # nothing has arrived since the latest write
         self._exchange(self._tls.do_handshake)
 
     def sendall(self, data: bytes) -> None:
         self._exchange(lambda: self._tls.write(data))
+        self._has_asked = True
 
     def recv(self, size: int) -> bytes:
+        if self._has_asked:  # this spares OpenSSL a call that would fail
+            self._fill()
         try:
             return self._exchange(lambda: self._tls.read(size))
         except ssl.SSLEOFError:
@@ -65,10 +69,14 @@ class _Stream:
             finally:
                 if self._outgoing.pending:
                     self._plain.sendall(self._outgoing.read())
-            if data := self._plain.recv(_CHUNK):
-                self._incoming.write(data)
-            else:
-                self._incoming.write_eof()
+            self._fill()
+
+    def _fill(self) -> None:
+        data, self._has_asked = self._plain.recv(CHUNK), False
+        if data:
+            self._incoming.write(data)
+        else:
+            self._incoming.write_eof()
 
 
 class Reader(io.RawIOBase):
@@ -79,6 +87,6 @@ class Reader(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
-        data = self._receive(min(len(buffer), _CHUNK))
+        data = self._receive(min(len(buffer), CHUNK))
         buffer[: len(data)] = data
         return len(data)
