@@ -14,8 +14,6 @@ from ._pool import Offer
 from ._shared_session import UNSTARTED, SharedSession, Slot
 from ._state import Session
 
-TAKE = "/control/jobs/take"
-
 _MIN_SIZE = 64  # bytes of a session's room
 _RETRY_AFTER = 1  # seconds
 
@@ -44,7 +42,7 @@ class Claim:
             if not pool.sessions:
                 pool.identity.witness.connect()
             link.before_sending = offer_sessions
-            answer = await link.command(TAKE, command, give_up)
+            answer = await pool.batches.take(link, command, give_up)
             link.steer()
             if opened := answer.get("session"):
                 shared = pool.session_of(opened, link, offer.opening)
@@ -155,7 +153,9 @@ class Claim:
             slot.session.ended = True
             if outcome or slot.fence:
                 request = {"finished": [outcome]} if outcome else {"givenUp": [{"scope": slot.scope, "fenceToken": slot.fence}]}
-                await shared.command(self.link, "resign", request, give_up)
+                # The result of a leadership that has ended may be refused, and would then cost the others a second request.
+                may_share = bool(slot.session.grants) and not shared.state.session.ended
+                await shared.command(self.link, "resign", request, give_up, may_share=may_share)
         finally:
             if slot.stands:
                 shared.retire()

@@ -9,24 +9,37 @@ from typing import cast
 
 from ._tls import CHUNK, Reader
 
-# The head of a success whose only header about the framing or the connection is one Content-Length.
+# The head of a success whose only header about the framing or the connection is one Content-Length, or one for chunks.
 _OTHER_HEADERS = rb"(?:(?!content-length:|transfer-encoding:|connection:)[\w-]+:[^\r\n]*\r\n)*"
-_PLAIN_HEAD = re.compile(
-    rb"(?-i:HTTP)/1\.1 200 OK\r\n%bcontent-length: (\d{1,9})\r\n%b\r\n" % (_OTHER_HEADERS, _OTHER_HEADERS), re.I
-)
+_FRAMING = rb"(?:content-length: (\d{1,9})|transfer-encoding: chunked)\r\n"
+_PLAIN_HEAD = re.compile(rb"(?-i:HTTP)/1\.1 200 OK\r\n%b%b%b\r\n" % (_OTHER_HEADERS, _FRAMING, _OTHER_HEADERS), re.I)
 
 
-class _Success(io.BytesIO):
-    """A response with a plain head."""
+class Response(http.client.HTTPResponse):
+    """Reads from a file, whose first bytes are given too. A plain head is parsed only if a header is needed."""
 
-    status, will_close, head = 200, False, b""
+    def __init__(self, file: io.BufferedIOBase, first: bytes) -> None:
+        super().__init__(cast(socket.socket, _Source(file)))
+        if head := _PLAIN_HEAD.match(first):
+            self._head, self.length = file.read(head.end()), None if head[1] is None else int(head[1])
+            self.status, self.will_close, self.chunked, self.chunk_left = 200, False, head[1] is None, None
+        else:
+            self.begin()
 
-    def getheader(self, name: str) -> str | None:
-        found = re.search(rb"\r\n%b:([^\r\n]*)" % re.escape(name.encode()), self.head, re.I)
-        return found[1].decode("latin-1").strip() if found else None
+    def header(self, name: str) -> str | None:
+        if self.headers is None:
+            self.headers = http.client.parse_headers(io.BytesIO(self._head.partition(b"\n")[2]))
+        return self.headers.get(name)
 
 
-Response = http.client.HTTPResponse | _Success
+class _Source:
+    """As much of a socket as an HTTPResponse uses."""
+
+    def __init__(self, file: io.BufferedIOBase) -> None:
+        self._file = file
+
+    def makefile(self, mode: str) -> io.BufferedIOBase:
+        return self._file
 
 
 def encode(address: tuple[str, int], path: str, headers: dict[str, str], content: bytes | None) -> bytes:
@@ -43,11 +56,9 @@ def encode(address: tuple[str, int], path: str, headers: dict[str, str], content
 
 def decode(received: bytes, *, is_all: bool) -> Response | None:
     """Return the response once all of it is there."""
-    if success := _plain_success(received):
-        return success
     if not is_all and b"\r\n\r\n" not in received:
         return None
-    response = _parse(source := io.BytesIO(received))
+    response = Response(source := io.BytesIO(received), received)
     if response.chunked:
         is_whole = received.endswith(b"\r\n\r\n") and b"\r\n0\r\n" in received
     else:
@@ -57,31 +68,7 @@ def decode(received: bytes, *, is_all: bool) -> Response | None:
 
 def receive(recv: Callable[[int], bytes]) -> Response:
     """Wait for the head of a response. Reading its body may wait again."""
-    if success := _plain_success(received := recv(CHUNK)):
-        return success
-    first = io.BytesIO(received)
-    return _parse(io.BufferedReader(Reader(lambda size: first.read(size) or recv(size))))
-
-
-def _plain_success(received: bytes) -> _Success | None:
-    if not (head := _PLAIN_HEAD.match(received)) or len(received) - head.end() != int(head[1]):
-        return None
-    success = _Success(received[head.end() :])
-    success.head = head[0]
-    return success
-
-
-class _Source:
-    """As much of a socket as an HTTPResponse uses."""
-
-    def __init__(self, file: io.BufferedIOBase) -> None:
-        self._file = file
-
-    def makefile(self, mode: str) -> io.BufferedIOBase:
-        return self._file
-
-
-def _parse(file: io.BufferedIOBase) -> http.client.HTTPResponse:
-    response = http.client.HTTPResponse(cast(socket.socket, _Source(file)))
-    response.begin()
-    return response
+    source = io.BytesIO(first := recv(CHUNK))
+    if (head := _PLAIN_HEAD.match(first)) and head[1] and len(first) - head.end() >= int(head[1]):
+        return Response(source, first)
+    return Response(io.BufferedReader(Reader(lambda size: source.read(size) or recv(size))), first)

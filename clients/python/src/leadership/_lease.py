@@ -67,8 +67,7 @@ class Lease(BaseLease):
     def __init__(self, holder: Holder, tenure: Tenure, job: Job | None = None) -> None:
         super().__init__(holder, tenure, job)
         self._ended = threading.Event()
-        with holder.monitor.lock:
-            tenure.on_end.append(functools.partial(deliver_at_once, self._ended.set))
+        tenure.on_end.append(functools.partial(deliver_at_once, self._ended.set))  # sleep sees an earlier end by itself
 
     def sleep(self, seconds: float | None = None) -> bool:
         """Sleep, but wake when the work must stop. Without seconds, sleep until then. Return held()."""

@@ -129,7 +129,7 @@ class Stream:
     def _read(self) -> None:
         headers = {"Accept": "text/event-stream", **({"Last-Event-ID": self._cursor} if self._cursor else {})}
         with self._nodes.response(self._path, None, headers, 0) as response, response:
-            self._nodes.set_timeout(3 * int(response.getheader("leadership-heartbeat-ms") or _DEFAULT_HEARTBEAT) / 1000)
+            self._nodes.set_timeout(3 * int(response.header("leadership-heartbeat-ms") or _DEFAULT_HEARTBEAT) / 1000)
             self._unfinished += not self._cursor
             if self._in_snapshot:  # it starts again
                 self._put(Event("OBSERVED", "", "resync", None))
