@@ -40,7 +40,7 @@ func (g *Machine) addCandidacy(c *logpb.Stand) *core.Error {
 	if n := tables.SelectorBytes(s.Stands) + proto.Size(c.Selector); n > core.MaxStandBytes {
 		return core.OverLimit("stands", g.refusalText("the session's selectors would take %d bytes, and the limit is %d; withdraw one"), n, core.MaxStandBytes)
 	}
-	more := tables.SessionSize(&logpb.Session{Stands: []*logpb.Stand{st}})
+	more := tables.CandidacySize(st)
 	if err := g.checkSessionBytes(more); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (g *Machine) withdraw(c *logpb.Withdraw, result *core.Result) *core.Error {
 	if !acceptIntent(s, c.Number) {
 		return nil
 	}
-	n, before := len(s.Stands), tables.SessionSize(s.Session)
+	n := len(s.Stands)
 	s.Stands = slices.DeleteFunc(slices.Clone(s.Stands), func(st *logpb.Stand) bool {
 		gone := core.SameSelector(st.Selector, c.Selector)
 		if gone && !s.Barred {
@@ -104,10 +104,10 @@ func (g *Machine) withdraw(c *logpb.Withdraw, result *core.Result) *core.Error {
 		}
 		if gone {
 			g.countNamed(-1, st)
+			g.SessionBytes -= tables.CandidacySize(st)
 		}
 		return gone
 	})
-	g.SessionBytes += tables.SessionSize(s.Session) - before
 	g.IndexSelectors(s)
 	if len(s.Stands) == n {
 		return core.Refuse(core.CodeNotFound, g.refusalText("session %d does not campaign with that selector"), c.Session)

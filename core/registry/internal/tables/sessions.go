@@ -132,11 +132,17 @@ func (g *Tables) EnoughMembersCampaign(n uint32) bool {
 	return false
 }
 
-// SessionSize is the encoded size of a session's labels, address, name and candidacies. A candidacy takes less than
-// 32 bytes without its selector.
+// SessionSize is the encoded size of a session's labels, address, name and candidacies.
 func SessionSize(s *logpb.Session) int {
-	return proto.Size(&logpb.Session{Labels: s.Labels, Address: s.Address, Process: s.Process}) + SelectorBytes(s.Stands) + 32*len(s.Stands)
+	n := proto.Size(&logpb.Session{Labels: s.Labels, Address: s.Address, Process: s.Process})
+	for _, st := range s.Stands {
+		n += CandidacySize(st)
+	}
+	return n
 }
+
+// CandidacySize is what a candidacy adds to [SessionSize]. It takes less than 32 bytes without its selector.
+func CandidacySize(st *logpb.Stand) int { return proto.Size(st.Selector) + 32 }
 
 // SelectorBytes is the encoded size of the selectors of candidacies.
 func SelectorBytes(candidacies []*logpb.Stand) (n int) {
