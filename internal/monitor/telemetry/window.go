@@ -73,9 +73,12 @@ func (h *history) setIdleAside(g *registry.Registry) {
 	if h.idle == nil {
 		h.idle = map[string]vacancy{}
 	}
-	wallNs := time.Now().UnixNano()
+	wallNs, noneIdle := time.Now().UnixNano(), g.IdleScopes() == 0
 	setAside := func(v vacancy) bool {
-		if !h.lasts(v) {
+		switch {
+		case noneIdle && v.of.fresh && v.of.vacantAt.Equal(v.since): // spares a cold start two lookups for each shard
+			return false
+		case !h.lasts(v):
 			return true
 		}
 		idle := g.IdleAt(v.scope, wallNs)
