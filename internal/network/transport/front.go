@@ -170,6 +170,10 @@ type GRPCFront struct {
 	admission *admission
 }
 
+// streamWorkers is how many goroutines are reused for calls, because growing a new stack is much of the cost of a short call.
+// Further calls get goroutines of their own.
+const streamWorkers = 128
+
 // NewGRPCFront makes the server; its services are registered on Server before Serve.
 // The options must not set what Limits bound, and interceptors of theirs must be
 // chained: they run after those that this adds.
@@ -183,6 +187,7 @@ func NewGRPCFront(o FrontOptions, options ...grpc.ServerOption) *GRPCFront {
 		grpc.MaxHeaderListSize(uint32(headerReach * l.HeaderBytes)), //nolint:gosec // validated
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connectionWindow),
 		grpc.ReadBufferSize(0), // TLS has a buffer already
+		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: l.UnusedTimeout, Time: serverPingEvery, Timeout: serverPingEvery}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingInterval / 2, PermitWithoutStream: true}),
 		grpc.ChainUnaryInterceptor(l.enterUnary), grpc.ChainStreamInterceptor(l.enterStream),
