@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,9 +22,9 @@ func JSON(m proto.Message) []byte { return appendMessage(nil, m.ProtoReflect()) 
 func appendMessage(b []byte, m protoreflect.Message) []byte {
 	switch known := m.Interface().(type) {
 	case *timestamppb.Timestamp:
-		return appendJSON(b, known.AsTime().Format(time.RFC3339Nano))
+		return append(known.AsTime().AppendFormat(append(b, '"'), time.RFC3339Nano), '"')
 	case *durationpb.Duration:
-		return appendJSON(b, seconds(known))
+		return appendText(b, seconds(known))
 	}
 	b = append(b, '{')
 	fields := m.Descriptor().Fields()
@@ -35,7 +36,7 @@ func appendMessage(b []byte, m protoreflect.Message) []byte {
 		if b[len(b)-1] != '{' {
 			b = append(b, ',')
 		}
-		b = append(appendJSON(b, field.JSONName()), ':')
+		b = append(appendText(b, field.JSONName()), ':')
 		b = appendField(b, field, m.Get(field))
 	}
 	return append(b, '}')
@@ -47,11 +48,15 @@ func appendField(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 		return appendMap(b, v.Map())
 	case field.IsList():
 		b = append(b, '[')
-		for i := range v.List().Len() {
+		list := v.List()
+		for i := range list.Len() {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b = appendValue(b, field, v.List().Get(i))
+			if cap(b)-len(b) < len(b)/16 { // append grows a large buffer in small steps, and copies it each time
+				b = slices.Grow(b, len(b))
+			}
+			b = appendValue(b, field, list.Get(i))
 		}
 		return append(b, ']')
 	}
@@ -60,12 +65,20 @@ func appendField(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 
 // appendMap writes a map of texts, which is the only kind there is, in the order of its keys.
 func appendMap(b []byte, m protoreflect.Map) []byte {
-	texts := make(map[string]string, m.Len())
+	pairs := make([][2]string, 0, m.Len())
 	m.Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
-		texts[k.String()] = v.String()
+		pairs = append(pairs, [2]string{k.String(), v.String()})
 		return true
 	})
-	return appendJSON(b, texts)
+	slices.SortFunc(pairs, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+	b = append(b, '{')
+	for i, pair := range pairs {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = appendText(append(appendText(b, pair[0]), ':'), pair[1])
+	}
+	return append(b, '}')
 }
 
 func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Value) []byte {
@@ -73,7 +86,7 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 	case protoreflect.MessageKind:
 		return appendMessage(b, v.Message())
 	case protoreflect.StringKind:
-		return appendJSON(b, v.String())
+		return appendText(b, v.String())
 	case protoreflect.BoolKind:
 		return strconv.AppendBool(b, v.Bool())
 	case protoreflect.Uint32Kind, protoreflect.Uint64Kind:
@@ -82,15 +95,25 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 		return strconv.AppendInt(b, v.Int(), 10)
 	case protoreflect.EnumKind:
 		if value := field.Enum().Values().ByNumber(v.Enum()); value != nil {
-			return appendJSON(b, string(value.Name()))
+			return appendText(b, string(value.Name()))
 		}
 		return strconv.AppendInt(b, int64(v.Enum()), 10) // of a later version
 	}
 	panic(fmt.Sprintf("wire: %s is a %s, which this JSON encoder does not support", field.FullName(), field.Kind()))
 }
 
-func appendJSON(b []byte, v any) []byte {
-	data, err := json.Marshal(v)
+// appendText writes a string. Nearly all need no escapes, and the others are left to package json.
+func appendText(b []byte, text string) []byte {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			return appendEscaped(b, text)
+		}
+	}
+	return append(append(append(b, '"'), text...), '"')
+}
+
+func appendEscaped(b []byte, text string) []byte {
+	data, err := json.Marshal(text)
 	if err != nil {
 		panic(err) // texts always encode
 	}
