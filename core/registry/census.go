@@ -21,6 +21,8 @@ type Census struct {
 	cordons   map[string]*logpb.ScopeCordon
 	jobs      []*logpb.Job
 	lastRuns  map[string]*logpb.Run // by scope; see [Census.lastRun]
+	// objections has only the cordons, drains and observations of members.
+	objections tables.Tables
 	// Only the keys of these maps may be read.
 	idle, kept map[string]*scope
 }
@@ -31,9 +33,11 @@ func (g *Registry) Census(wallNs int64) *Census {
 		listing: g.List(), sets: maps.Clone(g.m.Sets), cordons: maps.Clone(g.m.State.ScopeCordons),
 		idle: maps.Clone(g.m.Demand.Idle), kept: maps.Clone(g.m.Demand.Kept), jobs: slices.Clone(g.m.State.Jobs),
 	}
-	for _, p := range c.listing.sessions {
+	c.objections.State = &logpb.State{Cordoned: maps.Clone(g.m.State.Cordoned), Draining: maps.Clone(g.m.State.Draining), Observed: maps.Clone(g.m.State.Observed)}
+	c.fitness, c.nextTry = make([]fitness, len(c.listing.sessions)), make([]time.Duration, len(c.listing.sessions))
+	for i, p := range c.listing.sessions {
 		s := g.m.Sessions[core.SessionID(p.Id)]
-		c.fitness, c.nextTry = append(c.fitness, g.fitnessOf(s, wallNs)), append(c.nextTry, g.nextTry(s, wallNs))
+		c.fitness[i], c.nextTry[i] = g.fitnessOf(s, wallNs), g.nextTry(s, wallNs)
 	}
 	c.diagnosis = g.newDiagnosis(wallNs, func(s *session) fitness { return c.fitness[tables.FindSession(c.listing.sessions, s.Id)] })
 	return c
@@ -64,12 +68,13 @@ func (e *CensusEntry) Status() ScopeStatus {
 func (c *Census) Each(visit func(*CensusEntry)) {
 	var index *censusIndex
 	var e CensusEntry
+	var sc scope
 	sessions := make(map[uint64]*logpb.Session, len(c.listing.sessions))
 	for _, s := range c.listing.sessions {
 		sessions[s.Id] = s
 	}
 	for _, p := range c.listing.scopes {
-		sc := scope{Scope: p}
+		sc = scope{Scope: p}
 		e = CensusEntry{Scope: p, Leader: sessions[p.Leader], OpeningFor: sc.OpeningFor(c.diagnosis.wallNs)}
 		if e.Leader == nil && p.Leader != 0 {
 			e.Scope = asVacant(p, c.listing.leaderOf(p))
@@ -107,11 +112,13 @@ func (c *Census) TroubledWorkers() []TroubledWorker {
 	return troubledWorkers(c.listing.scopes, c.listing.sessions, c.diagnosis.wallNs, func(i int) time.Duration { return c.nextTry[i] })
 }
 
-// censusIndex is a census's own copy of the candidacy lists.
+// censusIndex is a census's own copy of the candidacy lists, for one pass over the scopes.
 type censusIndex struct {
+	sessions         []*session // in the order of the listing
 	eligible, barred tables.CandidacyIndex
-	named            map[string]bool // the ids that selectors ask for
-	labels           []string        // the keys of the labels that selectors ask for
+	named            map[string]bool        // the ids that selectors ask for
+	labels           []string               // the keys of the labels that selectors ask for
+	successors       map[*grades][]*session // see successorsAmong
 
 	// Shards are declared in runs, so most have the same contenders as the previous scope.
 	last       *logpb.ScopeSpec
@@ -119,11 +126,11 @@ type censusIndex struct {
 }
 
 func (c *Census) indexCandidacies() *censusIndex {
-	x := &censusIndex{eligible: tables.NewCandidacyIndex(), barred: tables.NewCandidacyIndex(), named: map[string]bool{}}
+	x := &censusIndex{eligible: tables.NewCandidacyIndex(), barred: tables.NewCandidacyIndex(), named: map[string]bool{}, successors: map[*grades][]*session{}}
 	labels := map[string]string{core.LabelNamespace: ""}
 	for i, p := range c.listing.sessions {
-		s, into := &session{Session: p}, &x.eligible
-		if c.fitness[i].barredFor != "" {
+		s, into := &session{Session: p, Name: core.ProcessName(p.Process, core.SessionID(p.Id))}, &x.eligible
+		if x.sessions = append(x.sessions, s); c.fitness[i].barredFor != "" {
 			into = &x.barred
 		}
 		for _, st := range p.Stands {
@@ -146,20 +153,32 @@ func (x *censusIndex) likeLast(spec *logpb.ScopeSpec) bool {
 	})
 }
 
-func (c *Census) whyVacant(sc *scope, x *censusIndex) Vacancy {
+// turnTo reports whether a scope may have other candidacy lists than the previous one. If so, it sets the traits of the scope.
+func (x *censusIndex) turnTo(sc *scope) bool {
 	named := x.named[sc.Spec.Id]
-	if named || !x.likeLast(sc.Spec) {
-		sc.Traits = tables.TraitsOf(sc.Spec)
-		if x.last, x.contenders = sc.Spec, c.diagnosis.contendersFor(sc, &x.eligible, &x.barred); named {
-			x.last = nil
-		}
+	if !named && x.likeLast(sc.Spec) {
+		return false
 	}
+	if sc.Traits, x.last = tables.TraitsOf(sc.Spec), sc.Spec; named {
+		x.last = nil
+	}
+	return true
+}
+
+func (c *Census) contendersFor(sc *scope, x *censusIndex) contenders {
+	if x.turnTo(sc) {
+		x.contenders = c.diagnosis.contendersFor(sc, &x.eligible, x.barred.Matching)
+	}
+	return x.contenders
+}
+
+func (c *Census) whyVacant(sc *scope, x *censusIndex) Vacancy {
 	var set tables.SetCount
 	if sc.AwaitsRetry {
 		set = c.sets[tables.SetOf(sc)]
 	}
 	sc.Cordoned = c.cordons[sc.Spec.Id] != nil
-	return c.diagnosis.whyVacant(sc, x.contenders, sc.IsShard() && !named, set)
+	return c.diagnosis.whyVacant(sc, c.contendersFor(sc, x), sc.IsShard() && !x.named[sc.Spec.Id], set)
 }
 
 // Outage describes a scope that needs service and does not get it.

@@ -18,12 +18,29 @@ const ExitsOnHandoverLabel = apply.ExitsOnHandoverLabel
 
 // HandOvers describes the n scopes with the oldest pending handover requests.
 func (g *Registry) HandOvers(n int) (first []ScopeStatus) {
-	pending := make([]*scope, 0, len(g.m.Handovers))
-	for _, id := range core.SortedKeys(g.m.Handovers) {
-		pending = append(pending, g.m.Handovers[id])
+	byAge := func(a, b *scope) int {
+		if order := cmp.Compare(a.Ask.SinceNs, b.Ask.SinceNs); order != 0 {
+			return order
+		}
+		return cmp.Compare(a.Spec.Id, b.Spec.Id)
 	}
-	slices.SortStableFunc(pending, func(a, b *scope) int { return cmp.Compare(a.Ask.SinceNs, b.Ask.SinceNs) })
-	for _, sc := range pending[:min(n, len(pending))] {
+	var oldest []*scope
+	keepOldest := func() {
+		slices.SortFunc(oldest, byAge)
+		oldest = oldest[:min(n, len(oldest))]
+	}
+	var last *scope                                            // no younger request is among the oldest
+	core.SortedKeysWhere(g.m.Handovers, func(sc *scope) bool { // sorting all takes long in a large drain
+		if last == nil || byAge(sc, last) < 0 {
+			if oldest = append(oldest, sc); n > 0 && len(oldest)/2 == n {
+				keepOldest()
+				last = oldest[n-1]
+			}
+		}
+		return false
+	})
+	keepOldest()
+	for _, sc := range oldest {
 		first = append(first, scopeStatus(sc))
 	}
 	return first

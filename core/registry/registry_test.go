@@ -118,13 +118,13 @@ func TestVacancies(t *testing.T) {
 	}
 	b.Do(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "m", Cordoned: true}}})
 	b.Open("m")
-	if got := why(); got != (registry.Vacancy{Reason: registry.VacantCordoned, MemberID: "m"}) {
+	if got := why(); got != (registry.Vacancy{Reason: registry.VacantCordoned, MemberID: "m", Session: 1}) {
 		t.Errorf("cordoned: %v", got)
 	}
 	b.Do(&logpb.Command{Kind: &logpb.Command_ObserveMembers{ObserveMembers: &logpb.ObserveMembers{Members: []*logpb.Observation{
 		{MemberId: "m", Health: logpb.Observation_HEALTH_ALIVE, Unsupported: true}}}}})
 	b.Do(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "m"}}})
-	if got := why(); got != (registry.Vacancy{Reason: "unsupported", MemberID: "m"}) {
+	if got := why(); got != (registry.Vacancy{Reason: "unsupported", MemberID: "m", Session: 1}) {
 		t.Errorf("of a version that the mesh does not work with: %v", got)
 	}
 

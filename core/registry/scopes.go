@@ -153,11 +153,12 @@ func (g *Registry) CollectionDue(wallNs int64) (due bool) {
 }
 
 // Listing holds the scopes and sessions of one revision. Later entries do not change it, so it can
-// be sorted and converted while they are applied.
+// be sorted and converted while they are applied. It is not safe for concurrent use.
 type Listing struct {
-	scopes   []*logpb.Scope   // in no order
-	sessions []*logpb.Session // sorted by id
-	ended    []*logpb.Session // the leaders of orphans, sorted by id
+	scopes   []*logpb.Scope            // in no order
+	sessions []*logpb.Session          // sorted by id
+	ended    []*logpb.Session          // the leaders of orphans, sorted by id
+	leaders  map[uint64]*logpb.Session // caches leaderOf
 }
 
 // List returns the scopes and sessions of the current revision. It copies only lists of pointers.
@@ -190,7 +191,26 @@ func (l *Listing) IDs(after string, n int, led bool) []string {
 // Tokens returns the tokens of all leaders, sorted by scope.
 func (l *Listing) Tokens() []core.Token {
 	tables.SortScopes(l.scopes)
-	return (&Listing{l.scopes, l.sessions, l.ended}).take(len(l.scopes), Filter{})
+	return (&Listing{scopes: l.scopes, sessions: l.sessions, ended: l.ended}).take(len(l.scopes), Filter{})
+}
+
+// Leaders returns the tokens of the first n scopes that sort after the given id, in order. It leaves out the leaders whose
+// sessions have ended. n must be positive.
+func (l *Listing) Leaders(after string, n int) []core.Token {
+	ids, led := tables.FirstIDs{After: after, N: n}, make([]*logpb.Scope, 0, len(l.scopes))
+	for _, sc := range l.scopes {
+		if sc.Leader != 0 && sc.Spec.Id > after && (len(l.ended) == 0 || l.leaderOf(sc).Ended == nil) {
+			led = append(led, sc)
+		}
+	}
+	if len(led) > n { // sorting all takes long
+		for _, sc := range led {
+			ids.Add(sc.Spec.Id)
+		}
+		last := ids.Sorted()[n-1]
+		led = slices.DeleteFunc(led, func(sc *logpb.Scope) bool { return sc.Spec.Id > last })
+	}
+	return (&Listing{scopes: led, sessions: l.sessions, ended: l.ended}).Tokens()
 }
 
 // take removes scopes from the listing until it has the tokens of limit leaders that pass the filter.
@@ -209,8 +229,20 @@ func (l *Listing) leaderOf(sc *logpb.Scope) *logpb.Session {
 	if sc.Leader == 0 {
 		return nil
 	}
-	if at := tables.FindSession(l.ended, sc.Leader); at < len(l.ended) && l.ended[at].Id == sc.Leader {
+	leader := l.leaders[sc.Leader]
+	if leader == nil {
+		if l.leaders == nil {
+			l.leaders = map[uint64]*logpb.Session{}
+		}
+		leader = l.findSession(sc.Leader)
+		l.leaders[sc.Leader] = leader
+	}
+	return leader
+}
+
+func (l *Listing) findSession(id uint64) *logpb.Session {
+	if at := tables.FindSession(l.ended, id); at < len(l.ended) && l.ended[at].Id == id {
 		return l.ended[at]
 	}
-	return l.sessions[tables.FindSession(l.sessions, sc.Leader)]
+	return l.sessions[tables.FindSession(l.sessions, id)]
 }

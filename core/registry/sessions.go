@@ -3,6 +3,7 @@ package registry
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -64,7 +65,10 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 	if s == nil {
 		return SessionStatus{}, false
 	}
-	cordon := g.m.CordonedBy(s)
+	var cordon string
+	if s.Barred {
+		cordon = g.m.CordonedBy(s)
+	}
 	return SessionStatus{
 		ID: s.ID(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.Leads), Insisted: s.FinalHandovers > 0, Cordoned: cordon != "",
@@ -129,30 +133,27 @@ func (g *Registry) Forming() (forming bool, formation uint64) {
 	return g.m.State.Forming, g.m.State.Formation
 }
 
-// Campaigning describes the live sessions that campaign for any of the declared scopes, sorted by id. It includes those
-// that cannot be elected.
-func (g *Registry) Campaigning(scopes []string) (found []SessionStatus) {
-	barred, seen, ids := g.barredCandidacies(), map[*tables.CandidacyList]bool{}, map[core.SessionID]bool{}
-	for _, id := range scopes {
-		sc := g.m.Scopes[id]
-		if sc == nil {
-			continue
-		}
-		for _, l := range append(g.m.Candidacies.Matching(sc), barred.Matching(sc)...) {
-			if seen[l] {
-				continue
-			}
-			seen[l] = true
-			for _, x := range l.Candidacies {
-				ids[x.Session.ID()] = true
+// FirstCandidate describes the oldest session outside except that campaigns for a scope, and is neither cordoned nor ineligible.
+// A session that names the scope precedes those that select it by kind or labels.
+func (g *Registry) FirstCandidate(scope string, except map[core.SessionID]bool) (SessionStatus, bool) {
+	var named, others []core.SessionID
+	if sc := g.m.Scopes[scope]; sc != nil {
+		for _, l := range g.m.Candidacies.Matching(sc) {
+			switch at := slices.IndexFunc(l.Candidacies, func(x tables.Candidacy) bool { return !except[x.Session.ID()] }); {
+			case at < 0:
+			case l.Candidacies[at].Stand.Selector.GetId() != "":
+				named = append(named, l.Candidacies[at].Session.ID())
+			default:
+				others = append(others, l.Candidacies[at].Session.ID())
 			}
 		}
 	}
-	for _, id := range core.SortedKeys(ids) {
-		s, _ := g.Session(id)
-		found = append(found, s)
+	for _, ids := range [][]core.SessionID{named, others} {
+		if len(ids) > 0 {
+			return g.Session(slices.Min(ids))
+		}
 	}
-	return found
+	return SessionStatus{}, false
 }
 
 // FastMembers lists the members that lead a scope with FAST failover or may be elected for one,

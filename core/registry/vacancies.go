@@ -2,11 +2,11 @@ package registry
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry/internal/election"
+	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -31,6 +31,7 @@ type Vacancy struct {
 	Reason string
 	// MemberID is a member that campaigns for the scope but may not be elected. It is empty if there is no candidate.
 	MemberID string
+	Session  core.SessionID // the session of that candidate
 	// Wait is above 0 while elections wait for the leases from before a restore or a jump to expire.
 	// See [Registry.Wait].
 	Wait time.Duration
@@ -50,19 +51,31 @@ func (g *Registry) ExplainVacancies(scopes []ScopeStatus) {
 // ExplainVacanciesAt is like [Registry.ExplainVacancies], but a shard that must still wait at wallNs, a time in Unix nanoseconds,
 // is not queued, and Idle follows [Registry.IdleAt].
 func (g *Registry) ExplainVacanciesAt(scopes []ScopeStatus, wallNs int64) {
-	if !slices.ContainsFunc(scopes, func(s ScopeStatus) bool { return !s.Led || s.Orphaned }) {
-		return
-	}
-	barred := g.barredCandidacies()
-	d := g.newDiagnosis(wallNs, func(s *session) fitness { return g.fitnessOf(s, wallNs) })
+	explain := g.VacancyExplainer(wallNs)
 	for i := range scopes {
-		if scopes[i].Orphaned {
-			scopes[i].Led, scopes[i].Leader = false, core.Token{}
+		explain(&scopes[i])
+	}
+}
+
+// VacancyExplainer returns a function that does [Registry.ExplainVacanciesAt] for one scope at a time. The function is valid until
+// the next entry is applied.
+func (g *Registry) VacancyExplainer(wallNs int64) func(*ScopeStatus) {
+	d := g.newDiagnosis(wallNs, func(s *session) fitness { return g.fitnessOf(s, wallNs) })
+	var index *tables.CandidacyIndex
+	barred := func(sc *scope) []*tables.CandidacyList {
+		if index == nil {
+			index = new(g.barredCandidacies())
 		}
-		if !scopes[i].Led {
-			sc := g.m.Scopes[scopes[i].Spec.Id]
-			scopes[i].Vacancy = d.whyVacant(sc, d.contendersFor(sc, &g.m.Candidacies, &barred), g.m.IsPooled(sc), g.m.Sets[sc.Set])
-			scopes[i].Idle = g.IdleAt(sc.Spec.Id, wallNs)
+		return index.Matching(sc)
+	}
+	return func(status *ScopeStatus) {
+		if status.Orphaned {
+			status.Led, status.Leader = false, core.Token{}
+		}
+		if !status.Led {
+			sc := g.m.Scopes[status.Spec.Id]
+			status.Vacancy = d.whyVacant(sc, d.contendersFor(sc, &g.m.Candidacies, barred), g.m.IsPooled(sc), g.m.Sets[sc.Set])
+			status.Idle = g.IdleAt(sc.Spec.Id, wallNs)
 		}
 	}
 }
@@ -80,15 +93,17 @@ func (g *Registry) barredCandidacies() tables.CandidacyIndex {
 
 // fitness is what the registry knows about a session as a candidate, beyond its stored message.
 type fitness struct {
-	barredFor                  string // the reason of a vacancy; empty unless it is barred
-	full, atCapacity, starting bool
+	barredFor                                string // the reason of a vacancy; empty unless it is barred
+	full, atCapacity, overCapacity, starting bool
 }
 
 func (g *Registry) fitnessOf(s *session, wallNs int64) fitness {
+	limited, shards := s.Capacity > 0 && g.m.Follows(rule.ShardCapacities), s.Shards+g.m.Incoming[s.Id]
 	f := fitness{
-		full:       len(s.Leads) >= g.m.MaxLeads,
-		atCapacity: s.Capacity > 0 && s.Shards+g.m.Incoming[s.Id] >= s.Capacity,
-		starting:   g.m.IsStarting(s, wallNs) && !s.Resumed,
+		full:         len(s.Leads) >= g.m.MaxLeads,
+		atCapacity:   limited && shards >= s.Capacity,
+		overCapacity: limited && shards > s.Capacity,
+		starting:     g.m.IsStarting(s, wallNs) && !s.Resumed,
 	}
 	if s.Barred && g.m.CordonedBy(s) != "" {
 		f.barredFor = VacantCordoned
@@ -166,13 +181,13 @@ type contenders struct {
 	oldest   *session // among the eligible sessions, or else among the barred ones; nil if nobody campaigns
 }
 
-func (d *diagnosis) contendersFor(sc *scope, eligible, barred *tables.CandidacyIndex) (c contenders) {
+func (d *diagnosis) contendersFor(sc *scope, eligible *tables.CandidacyIndex, barred func(*scope) []*tables.CandidacyList) (c contenders) {
 	among := eligible.Matching(sc)
 	for _, l := range among {
 		c.eligible = append(c.eligible, d.gradesOf(gradedList{l, sc.IsShard()}))
 	}
 	if len(among) == 0 {
-		among = barred.Matching(sc)
+		among = barred(sc)
 	}
 	for _, l := range among {
 		if s := l.Candidacies[0].Session; c.oldest == nil || s.Id < c.oldest.Id {
@@ -199,6 +214,7 @@ func (c contenders) best(sc *scope) (grade, *session) {
 func (d *diagnosis) whyVacant(sc *scope, c contenders, pooled bool, set tables.SetCount) Vacancy {
 	v := Vacancy{Wait: d.wait}
 	best, by := c.best(sc)
+	var about *session
 	due := best == gradeReady || election.WaitIsOver(sc, d.wallNs)
 	switch {
 	case sc.Cordoned:
@@ -206,22 +222,25 @@ func (d *diagnosis) whyVacant(sc *scope, c contenders, pooled bool, set tables.S
 	case c.oldest == nil:
 		v.Reason = VacantNobodyStands
 	case len(c.eligible) == 0:
-		v.Reason, v.MemberID = d.fitness(c.oldest).barredFor, c.oldest.MemberId
+		v.Reason, about = d.fitness(c.oldest).barredFor, c.oldest
 	case d.forming:
 		v.Reason = VacantForming
 	case best == gradeUnresponsive && pooled:
 		v.Reason = VacantUnresponsive
 	case best >= gradeUnresponsive && sc.AwaitsRetry:
-		v.Reason, v.MemberID = VacantRests, c.oldest.MemberId
+		v.Reason, about = VacantRests, c.oldest
 		v.Queued = pooled && due && election.RetryDue(sc, set, d.wallNs)
 	case best >= gradeUnresponsive && pooled:
 		v.Reason, v.Queued = VacantStarting, due
 	case best == gradeAtCapacity:
-		v.Reason, v.MemberID = VacantAtCapacity, by.MemberId
+		v.Reason, about = VacantAtCapacity, by
 	case sc.IsBackingOff(c.oldest):
-		v.Reason, v.MemberID = VacantRests, c.oldest.MemberId
+		v.Reason, about = VacantRests, c.oldest
 	default:
-		v.Reason, v.MemberID = VacantFull, c.oldest.MemberId // or it is about to be elected
+		v.Reason, about = VacantFull, c.oldest // or it is about to be elected
+	}
+	if about != nil {
+		v.MemberID, v.Session = about.MemberId, about.ID()
 	}
 	return v
 }

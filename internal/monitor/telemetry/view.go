@@ -15,6 +15,7 @@ func (m *Metrics) readView(r *reading) {
 	var census *registry.Census
 	var jobs *registry.JobListing
 	var look *health.Look
+	var asked int
 	var storeFails bool // leases end meanwhile, and nobody can record that
 	m.o.View(func(g *registry.Registry, s replica.Status) {
 		look, census, jobs = m.health.Look(g, s), g.Census(time.Now().UnixNano()), g.ListJobs()
@@ -23,12 +24,14 @@ func (m *Metrics) readView(r *reading) {
 		r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
 		r.one("protocol_version", "Active protocol version of the cluster. It rises once all nodes support a newer one.", uint64(s.Version))
 		r.counts(g)
+		asked = g.Asked()
 		if !m.o.Direct {
 			r.status(s)
 			r.log(g)
 			r.reachability(g, s)
 		}
 	})
+	r.handovers(asked, census)
 	if !storeFails {
 		r.census(census, look, m.o.LeaderSeries)
 	}
@@ -61,9 +64,12 @@ func (r *reading) counts(g *registry.Registry) {
 	r.one("sessions", "Live sessions.", uint64(sessions))
 	r.by("state", "members", "Members excluded from elections: cordoned by an operator (which includes the draining ones), or ineligible according to gossip.",
 		series{"cordoned": uint64(len(g.Cordoned())), "draining": uint64(len(g.Draining())), "ineligible": uint64(len(g.Observed()))})
-	handovers := series{"asked": uint64(g.Asked()), "stuck": 0}
-	for _, id := range g.Draining() {
-		handovers["stuck"] += uint64(g.Member(id).Stuck)
+}
+
+func (r *reading) handovers(asked int, census *registry.Census) {
+	handovers := series{"asked": uint64(asked), "stuck": 0}
+	for _, member := range census.Draining() {
+		handovers["stuck"] += uint64(member.Stuck)
 	}
 	r.by("state", "handovers", "Pending handovers. asked: the leader was asked to hand over. stuck: the leader is draining, but no other member can lead the scope.", handovers)
 }

@@ -177,11 +177,12 @@ func parseContinue(o listOptions) (version, after string, err error) {
 func (s *Server) statesAt(sel selector, version uint64) (states map[string]*logpb.Lease, _ uint64, err error) {
 	var later []registry.LeaseChange
 	var kept bool
+	var all *registry.Listing
 	err = s.read(func(g *registry.Registry) {
 		if version == 0 {
 			version = g.LeaseVersion()
 		}
-		states = g.Leases(scopePrefix + sel.namespace)
+		all = g.List()
 		later, kept = g.LeaseChanges(version, math.MaxInt)
 	})
 	if err != nil {
@@ -190,6 +191,7 @@ func (s *Server) statesAt(sel selector, version uint64) (states map[string]*logp
 	if !kept {
 		return nil, 0, expired()
 	}
+	states = all.Leases(scopePrefix + sel.namespace)
 	for _, change := range slices.Backward(later) {
 		states[change.Scope] = change.Before
 	}

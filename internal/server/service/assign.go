@@ -141,21 +141,23 @@ func (s *Server) ListAssignments(ctx context.Context, r *controlpb.ListAssignmen
 	}
 	answer := &controlpb.ListAssignmentsResponse{}
 	read := func(p part) (assignments []*controlpb.Assignment, next *string, err error) {
-		var found []registry.AssignmentStatus
-		err = s.Read(func(g *registry.Registry, _ replica.Status) {
-			if p.first {
-				answer.Revision = g.Revision()
-			}
-			q := registry.AssignmentQuery{Pattern: r.GetScope(), After: p.after, Limit: p.size + 1, Unmet: r.GetUnmet()}
-			found = g.Assignments(q, time.Now().UnixNano())
-			for i, a := range found {
-				scope, _ := g.Scope(a.Scope)
-				found[i].Led = a.Led && !scope.Orphaned
+		ids := []string{r.GetScope()}
+		if r.GetScope() == "" || strings.HasSuffix(r.GetScope(), "*") {
+			ids, next = pageOf(s.listing().Assigned(registry.AssignmentQuery{Pattern: r.GetScope(), After: p.after, Limit: p.size + 1, Unmet: r.GetUnmet()}), p.size)
+		}
+		found := make([]registry.AssignmentStatus, 0, len(ids))
+		err = inSlices(s.Read, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
+			now := time.Now().UnixNano()
+			return func(id string) int {
+				a, assigned := g.Assignment(id, now)
+				if assigned && id > p.after && (a.Unmet != "" || !r.GetUnmet()) {
+					scope, _ := g.Scope(id)
+					a.Led = a.Led && !scope.Orphaned
+					found = append(found, a)
+				}
+				return a.Assignees
 			}
 		})
-		if len(found) > p.size {
-			found, next = found[:p.size], &found[p.size-1].Scope
-		}
 		for _, a := range found {
 			assignments = append(assignments, assignmentProto(a))
 		}

@@ -59,7 +59,7 @@ type explainNode struct{ *Server }
 func (n explainNode) ExpiresAt(session core.SessionID) int64 { return n.o.Source.ExpiresAt(session) }
 
 func (n explainNode) Details(g *registry.Registry, scope registry.ScopeStatus) explain.Details {
-	d := detailsOf(g, []registry.ScopeStatus{scope}, n.newNodeLed(g))[0]
+	d := detailsOf(g, scope, n.nodeSessions(g), time.Now().UnixNano())
 	return explain.Details{Assignment: d.assignment, Successor: d.successor, LedByNode: d.ledByNode != nil, Failing: d.failing}
 }
 

@@ -87,16 +87,14 @@ func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsRespon
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.ListJobs() })
 		ids, next = pageOf(all.Scopes(p.after, p.size+1), p.size)
 	}
-	var found []registry.JobStatus
-	var histories []registry.JobHistory
-	err = s.Read(func(g *registry.Registry, _ replica.Status) {
-		if p.first {
-			answer.Revision = g.Revision()
-		}
-		for _, id := range ids {
-			if job, known := g.Job(id); known {
+	found, histories := make([]registry.JobStatus, 0, len(ids)), make([]registry.JobHistory, 0, len(ids))
+	err = inSlices(s.Read, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
+		return func(id string) int {
+			job, known := g.Job(id)
+			if known {
 				found, histories = append(found, job), append(histories, g.JobHistory(id))
 			}
+			return len(job.Completed)
 		}
 	})
 	for i, status := range found {

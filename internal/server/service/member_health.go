@@ -15,16 +15,15 @@ func sessionHealth(session registry.SessionStatus) core.Health {
 
 // memberHealth returns the health of a member's healthiest process. gossip is this node's report on the member, or
 // empty. It decides if the member has no session, or if it is bad news, which gossip learns sooner than the registry.
-func memberHealth(g *registry.Registry, member, gossip string) string {
-	sessions := g.SessionsOf(member)
+func memberHealth(sessions []*registry.SessionStatus, gossip string) string {
 	switch {
 	case gossip != "" && (len(sessions) == 0 || gossip != core.HealthAlive.String()):
 		return gossip
 	case len(sessions) == 0:
 		return statusUnknown
 	}
-	for _, id := range sessions {
-		if session, _ := g.Session(id); sessionHealth(session) == core.HealthAlive {
+	for _, session := range sessions {
+		if sessionHealth(*session) == core.HealthAlive {
 			return core.HealthAlive.String()
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/system/bulk"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -28,20 +27,18 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 		return nil, err
 	}
 	gossip := s.gossiped()
-	answer := &controlpb.ListPeersResponse{Self: s.o.NodeID}
-	ids := []string{r.GetMemberId()}
-	err := s.Read(func(g *registry.Registry, _ replica.Status) {
-		if answer.Revision = g.Revision(); r.GetMemberId() == "" {
-			ids = knownMembers(g, gossip)
-		}
-	})
+	all, err := s.readRoll()
 	if err != nil {
 		return nil, err
+	}
+	answer, ids := &controlpb.ListPeersResponse{Self: s.o.NodeID, Revision: all.revision}, []string{r.GetMemberId()}
+	if r.GetMemberId() == "" {
+		ids = knownMembers(all, gossip)
 	}
 	answer.Peers, answer.Next, err = list(ctx, r, answer, (*controlpb.Peer).GetId, func(p part) ([]*controlpb.Peer, *string, error) {
 		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id <= p.after && r.GetMemberId() == "" })
 		page, next := pageOf(rest, p.size)
-		return s.peers(page, gossip), next, nil
+		return all.peers(page, gossip), next, nil
 	})
 	if r.GetMemberId() != "" && len(answer.Peers) == 0 {
 		return nil, &core.Error{Code: core.CodeNotFound, Field: "memberId", Message: "neither gossip nor the registry knows member " + r.GetMemberId()}
@@ -59,45 +56,36 @@ func (s *Server) gossiped() map[string]*controlpb.Peer {
 }
 
 // knownMembers returns the sorted ids of the members that the registry or gossip knows.
-func knownMembers(g *registry.Registry, gossip map[string]*controlpb.Peer) []string {
-	ids := slices.AppendSeq(g.KnownMembers(), maps.Keys(gossip))
+func knownMembers(r *roll, gossip map[string]*controlpb.Peer) []string {
+	ids := slices.AppendSeq(r.census.KnownMembers(), maps.Keys(gossip))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-// peers describes the members with these ids, and skips unknown ones. It reads the registry once for
-// each member, because a member that leads many scopes takes long to describe.
-func (s *Server) peers(ids []string, gossip map[string]*controlpb.Peer) (peers []*controlpb.Peer) {
+// peers describes the members with these ids, and skips those that neither gossip nor the registry knows.
+func (r *roll) peers(ids []string, gossip map[string]*controlpb.Peer) (peers []*controlpb.Peer) {
+	if len(ids) == 0 {
+		return nil
+	}
+	members, sessions := r.census.Members(ids), r.byMember()
 	for _, id := range ids {
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
-			if p := peerOf(g, id, gossip[id]); p != nil {
-				peers = append(peers, p)
-			}
-		})
+		if m := *members[id]; m != (registry.MemberStatus{}) || gossip[id] != nil {
+			peers = append(peers, peerOf(id, m, sessions[id], gossip[id]))
+		}
 	}
 	return peers
 }
 
-// peerOf is what gossip and the registry say of a member; nil: neither knows it.
-func peerOf(g *registry.Registry, id string, gossiped *controlpb.Peer) *controlpb.Peer {
+// peerOf combines what the registry and gossip say of a member. gossiped may be nil.
+func peerOf(id string, m registry.MemberStatus, sessions []*registry.SessionStatus, gossiped *controlpb.Peer) *controlpb.Peer {
 	p := &controlpb.Peer{Id: id}
 	if gossiped != nil {
 		p = proto.CloneOf(gossiped)
-	} else if session, live := g.SessionOf(id); live {
-		status, _ := g.Session(session)
-		p.Labels = shownLabels(status)
+	} else if len(sessions) > 0 {
+		p.Labels = shownLabels(*sessions[len(sessions)-1])
 	}
-	p.Status = memberHealth(g, id, gossiped.GetStatus())
-	if known := registered(p, g); !known && gossiped == nil {
-		return nil
-	}
-	return p
-}
-
-// registered adds how a member stands in the registry. It returns false if the registry does not know it.
-func registered(p *controlpb.Peer, g *registry.Registry) bool {
-	m := g.Member(p.Id)
+	p.Status = memberHealth(sessions, gossiped.GetStatus())
 	p.Cordoned, p.Draining, p.Ineligible = m.Cordoned, m.Draining, m.Ineligible
 	p.Sessions, p.Leads, p.HandingOver, p.Stuck = uint32(m.Sessions), uint32(m.Leads), uint32(m.HandingOver), uint32(m.Stuck)
-	return m != (registry.MemberStatus{})
+	return p
 }

@@ -9,14 +9,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/core"
 )
 
 const (
 	// A page has at most maxPage items and about pageBytes, encoded.
 	maxPage   = 1000
 	pageBytes = 2 << 20
-	// MaxPart is how many items of a complete list are read at once. The node cannot apply log
-	// entries during a read, so a longer list is read in several parts.
+	// MaxPart is how many items of a complete list are read before its size is checked, if the size of the response is limited.
 	MaxPart = 16_384
 	// grpcMessageBytes is the largest message that gRPC clients accept by default.
 	grpcMessageBytes = 4 << 20
@@ -42,7 +43,7 @@ type listRequest interface {
 	GetPageSize() uint32
 }
 
-// part selects the items of a list that are read at once.
+// part selects the items of a list that one call of a readPart returns.
 type part struct {
 	after string // the id that precedes the first item; empty at the start of the list
 	size  int    // the maximum number of items
@@ -74,14 +75,17 @@ func list[M proto.Message](ctx context.Context, r listRequest, answer proto.Mess
 
 // readAll reads a complete list. It stops, and fits is false, if the response would exceed maxBytes.
 func readAll[M proto.Message](ctx context.Context, answer proto.Message, maxBytes int, read readPart[M]) (all []M, fits bool, err error) {
-	size := 0
-	for p := (part{size: MaxPart, first: true}); ; p.first = false {
+	size, limited, p := 0, maxBytes < math.MaxInt, part{size: core.MaxScopes, first: true}
+	if limited {
+		p.size = MaxPart
+	}
+	for ; ; p.first = false {
 		items, next, err := read(p)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, false, err
 		}
-		for _, m := range items {
-			size += 1 + protowire.SizeBytes(proto.Size(m)) // with its tag and length
+		for i := 0; limited && i < len(items); i++ {
+			size += 1 + protowire.SizeBytes(proto.Size(items[i])) // with its tag and length
 		}
 		if size+proto.Size(answer) > maxBytes {
 			return nil, false, nil

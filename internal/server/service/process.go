@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"sort"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -34,18 +34,23 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 	if err := bulk.Acquire(ctx, bulk.Lists); err != nil { // one scope can have many candidates too
 		return nil, err
 	}
-	answer := &controlpb.ListProcessesResponse{}
-	scopes := s.matching(r.GetScope())
-	ids, err := s.selectSessions(r, scopes, answer)
+	all, err := s.readRoll()
 	if err != nil {
 		return nil, err
 	}
+	answer := &controlpb.ListProcessesResponse{Revision: all.revision}
+	sessions, scopes := all.selectSessions(r)
 	id := func(p *controlpb.Process) string { return fmt.Sprint(p.Session) }
-	answer.Processes, answer.Next, err = list(ctx, r, answer, id, func(p part) ([]*controlpb.Process, *string, error) {
+	answer.Processes, answer.Next, err = list(ctx, r, answer, id, func(p part) (_ []*controlpb.Process, next *string, _ error) {
 		after, err := sessionCursor(p.after)
-		from, _ := slices.BinarySearch(ids, after+1)
-		page, next := pageOf(ids[from:], p.size)
-		return s.processes(page, scopes), next, err
+		page := sessions[sort.Search(len(sessions), func(i int) bool { return sessions[i].ID > after }):]
+		if len(page) > p.size {
+			page, next = page[:p.size], new(fmt.Sprint(page[p.size-1].ID))
+		}
+		processes := all.processes(page)
+		all.addScopes(processes)
+		s.addAdmission(processes, scopes)
+		return processes, next, err
 	})
 	if err != nil {
 		return nil, err
@@ -53,64 +58,52 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 	return answer, nil
 }
 
-// selectSessions returns the sorted ids of the sessions that r asks for, and sets the revision in answer.
-func (s *Server) selectSessions(r *controlpb.ListProcessesRequest, scopes []string, answer *controlpb.ListProcessesResponse) (ids []core.SessionID, err error) {
-	var sessions []registry.SessionStatus
-	err = s.Read(func(g *registry.Registry, _ replica.Status) {
-		if answer.Revision = g.Revision(); r.GetScope() == "" {
-			sessions = g.Sessions()
-		} else {
-			sessions = g.Campaigning(scopes)
-		}
-	})
+// selectSessions returns the sessions that a request asks for, and the declared scopes that it names. Both are sorted by id.
+func (r *roll) selectSessions(request *controlpb.ListProcessesRequest) (sessions []registry.SessionStatus, scopes []string) {
+	pattern, member, process := request.GetScope(), request.GetMemberId(), request.GetProcess()
+	var campaigns map[core.SessionID]bool
+	if pattern != "" {
+		scopes, campaigns = r.census.Campaigning(pattern)
+	}
+	return slices.DeleteFunc(slices.Clone(r.sessions), func(session registry.SessionStatus) bool {
+		return pattern != "" && !campaigns[session.ID] || member != "" && member != session.MemberID || process != "" && process != session.Process
+	}), scopes
+}
+
+// processes describes sessions, without the ids of their scopes. HandingOver and Stuck are totals over all sessions with one
+// name, so callers must not add them up across those sessions.
+func (r *roll) processes(sessions []registry.SessionStatus) (all []*controlpb.Process) {
+	var leading []registry.Holder
 	for _, session := range sessions {
-		if (r.GetMemberId() == "" || r.GetMemberId() == session.MemberID) && (r.GetProcess() == "" || r.GetProcess() == session.Process) {
-			ids = append(ids, session.ID)
+		if session.Led > 0 {
+			leading = append(leading, registry.Holder{MemberID: session.MemberID, Process: session.Process})
 		}
 	}
-	return ids, err
-}
-
-// matching returns the ids of the declared scopes that match a pattern. An id matches itself, declared or not.
-func (s *Server) matching(pattern string) []string {
-	prefix, open := strings.CutSuffix(pattern, "*")
-	if !open {
-		return []string{pattern}
-	}
-	var all *registry.Listing
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.List() })
-	return slices.DeleteFunc(all.IDs(prefix, core.MaxScopes, false), func(id string) bool { return !strings.HasPrefix(id, prefix) })
-}
-
-// processes describes the sessions with these ids, and skips those that have ended. It reads the registry once for
-// each, because a process that leads many scopes takes long to describe.
-func (s *Server) processes(ids []core.SessionID, scopes []string) (all []*controlpb.Process) {
-	for _, id := range ids {
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
-			if session, live := g.Session(id); live {
-				p := s.processProto(g, session)
-				p.Scopes = g.LedBy(id, maxLeads)
-				addAdmission(p, g, scopes)
-				all = append(all, p)
-			}
-		})
+	counts := r.census.Holders(leading)
+	for _, session := range sessions {
+		p := &controlpb.Process{
+			Name: session.Process, MemberId: session.MemberID, Session: uint64(session.ID), Health: sessionHealth(session).String(),
+			Address: session.Address, Labels: shownLabels(session), Weight: session.Weight, Cordoned: session.Cordoned, Draining: session.Draining,
+			Ineligible: explain.Ineligible(session), Leads: uint32(session.Led), Node: r.nodes[session.ID],
+		}
+		if session.Led > 0 {
+			own := counts[registry.Holder{MemberID: session.MemberID, Process: session.Process}]
+			p.HandingOver, p.Stuck = uint32(own.HandingOver), uint32(own.Stuck)
+		}
+		all = append(all, p)
 	}
 	return all
 }
 
-// processProto describes a process, without the ids of its scopes. HandingOver and Stuck are totals over all
-// sessions with its name, so callers must not add them up across those sessions.
-func (s *Server) processProto(g *registry.Registry, session registry.SessionStatus) *controlpb.Process {
-	p := &controlpb.Process{
-		Name: session.Process, MemberId: session.MemberID, Session: uint64(session.ID), Health: sessionHealth(session).String(),
-		Address: session.Address, Labels: shownLabels(session), Weight: session.Weight, Cordoned: session.Cordoned, Draining: session.Draining,
-		Ineligible: explain.Ineligible(session), Leads: uint32(session.Led), Node: s.isNodesOwn(g, session),
+// addScopes adds the ids of the first scopes that each process leads.
+func (r *roll) addScopes(processes []*controlpb.Process) {
+	ids := make([]core.SessionID, len(processes))
+	for i, p := range processes {
+		ids[i] = core.SessionID(p.Session)
 	}
-	if session.Led > 0 {
-		group := g.Group(&logpb.Cordon{MemberId: session.MemberID, Process: session.Process})
-		p.HandingOver, p.Stuck = uint32(group.HandingOver), uint32(group.Stuck)
+	for i, led := range r.census.LedBy(ids, maxLeads) {
+		processes[i].Scopes = led
 	}
-	return p
 }
 
 func shownLabels(session registry.SessionStatus) map[string]string {
@@ -118,15 +111,6 @@ func shownLabels(session registry.SessionStatus) map[string]string {
 	delete(labels, registry.ExitDigestLabel) // it tells an operator nothing
 	delete(labels, registry.LabelRelease)
 	return labels
-}
-
-// isNodesOwn reports whether a session belongs to a node's own member. A program that embeds a node may have the same
-// member id, but its process has another name.
-func (s *Server) isNodesOwn(g *registry.Registry, session registry.SessionStatus) bool {
-	if session.Process != session.MemberID && session.Process != core.ProcessName("", session.ID) {
-		return false
-	}
-	return slices.Contains(s.o.Reserved, session.MemberID) || g.NodeNamed(session.MemberID) != nil
 }
 
 // CordonProcess keeps one process from being elected. For operators.

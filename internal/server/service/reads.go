@@ -21,32 +21,15 @@ import (
 // maxLeads is how many scopes of one session a paged response lists.
 const maxLeads = 1000
 
-// scopes reads one scope, or a part of all scopes if scope is empty. If led is true, a part has only
-// scopes with a leader. It calls look while it holds the registry that the scopes were read from.
-func (s *Server) scopes(scope string, p part, led bool, look func(g *registry.Registry, found []registry.ScopeStatus)) (found []registry.ScopeStatus, next *string, err error) {
-	ids := []string{scope}
-	if scope == "" {
-		var all *registry.Listing
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.List() })
-		ids, next = pageOf(all.IDs(p.after, p.size+1, led), p.size)
-	}
-	err = s.Read(func(g *registry.Registry, _ replica.Status) {
-		for _, id := range ids {
-			if status, known := g.Scope(id); known {
-				found = append(found, status)
-			}
+// expiries returns a function that sets the end of a token. It asks the node once for each session.
+func (s *Server) expiries() func(*core.Token) {
+	known := map[core.SessionID]int64{}
+	return func(t *core.Token) {
+		if _, asked := known[t.Session]; !asked {
+			known[t.Session] = s.o.Source.ExpiresAt(t.Session)
 		}
-		look(g, found)
-	})
-	if err == nil && scope != "" && len(found) == 0 {
-		err = errUnknownScope(scope)
+		t.ExpiresAtWall = known[t.Session]
 	}
-	for i := range found {
-		if found[i].Led {
-			found[i].Leader.ExpiresAtWall = s.o.Source.ExpiresAt(found[i].Leader.Session)
-		}
-	}
-	return found, next, err
 }
 
 func errUnknownScope(scope string) error {
@@ -84,25 +67,49 @@ func (s *Server) ListLeaders(ctx context.Context, r *controlpb.ListLeadersReques
 		return nil, err
 	}
 	answer := &controlpb.ListLeadersResponse{GeneratedAt: timestamppb.Now()}
-	answer.Tokens, answer.Next, err = list(ctx, r, answer, (*controlpb.LeadershipToken).GetScope, func(p part) (tokens []*controlpb.LeadershipToken, _ *string, _ error) {
-		scopes, next, err := s.scopes(r.GetScope(), p, true, func(g *registry.Registry, _ []registry.ScopeStatus) {
-			if p.first {
-				answer.Revision = g.Revision()
-			}
-			answer.LastFence = g.LastFence() // from the last part, so that no token in the response is higher
-		})
-		for _, status := range scopes {
-			if status.Led && !status.Orphaned {
-				token := wire.TokenOf(status.Leader)
-				tokens = append(tokens, token.Proto())
-			}
-		}
-		return tokens, next, err
+	answer.Tokens, answer.Next, err = list(ctx, r, answer, (*controlpb.LeadershipToken).GetScope, func(p part) ([]*controlpb.LeadershipToken, *string, error) {
+		return s.leaders(r.GetScope(), p, answer)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// leaders reads the leader of one scope, or a part of all leaders if scope is empty. The part shows one revision. It also sets the
+// revision and the last fence in answer.
+func (s *Server) leaders(scope string, p part, answer *controlpb.ListLeadersResponse) (tokens []*controlpb.LeadershipToken, next *string, err error) {
+	var all *registry.Listing
+	var one registry.ScopeStatus
+	err = s.Read(func(g *registry.Registry, _ replica.Status) {
+		if p.first {
+			answer.Revision = g.Revision()
+		}
+		answer.LastFence = g.LastFence() // from the last part, so that no token in the response is higher
+		if one, _ = g.Scope(scope); scope == "" {
+			all = g.List()
+		}
+	})
+	var found []core.Token
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case all != nil:
+		if found = all.Leaders(p.after, p.size+1); len(found) > p.size {
+			found, next = found[:p.size], new(found[p.size-1].Scope)
+		}
+	case one.Spec == nil:
+		return nil, nil, errUnknownScope(scope)
+	case one.Led && !one.Orphaned:
+		found = []core.Token{one.Leader}
+	}
+	setExpiry := s.expiries()
+	for i := range found {
+		setExpiry(&found[i])
+		token := wire.TokenOf(found[i])
+		tokens = append(tokens, token.Proto())
+	}
+	return tokens, next, nil
 }
 
 // ListScopes returns the declared scopes.
@@ -113,20 +120,52 @@ func (s *Server) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest)
 	}
 	answer := &controlpb.ListScopesResponse{}
 	answer.Scopes, answer.Next, err = list(ctx, r, answer, (*controlpb.Scope).GetId, func(p part) ([]*controlpb.Scope, *string, error) {
-		var details []scopeDetails
-		found, next, err := s.scopes(r.GetScope(), p, false, func(g *registry.Registry, found []registry.ScopeStatus) {
-			if p.first {
-				answer.Revision = g.Revision()
-			}
-			g.ExplainVacanciesAt(found, time.Now().UnixNano())
-			details = detailsOf(g, found, s.newNodeLed(g))
-		})
-		return scopeProtos(found, details), next, err
+		return s.scopes(r.GetScope(), p, answer)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// scopes reads one scope, or a part of all scopes if scope is empty. The first part also sets the revision in answer.
+func (s *Server) scopes(scope string, p part, answer *controlpb.ListScopesResponse) (scopes []*controlpb.Scope, next *string, err error) {
+	ids := []string{scope}
+	if scope == "" {
+		ids, next = pageOf(s.listing().IDs(p.after, p.size+1, false), p.size)
+	}
+	found, details := make([]registry.ScopeStatus, 0, min(len(ids), MaxSlice)), make([]scopeDetails, 0, min(len(ids), MaxSlice))
+	setExpiry := s.expiries()
+	readAndConvert := func(f func(*registry.Registry, replica.Status)) error {
+		found, details = found[:0], details[:0]
+		err := s.Read(f)
+		for i := range found {
+			if found[i].Led {
+				setExpiry(&found[i].Leader)
+			}
+		}
+		scopes = append(scopes, scopeProtos(found, details)...)
+		return err
+	}
+	err = inSlices(readAndConvert, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
+		now := time.Now().UnixNano()
+		explainVacancy, nodes := g.VacancyExplainer(now), s.nodeSessions(g)
+		return func(id string) int {
+			status, known := g.Scope(id)
+			if !known {
+				return 0
+			}
+			found = append(found, status)
+			last := len(found) - 1
+			explainVacancy(&found[last])
+			details = append(details, detailsOf(g, found[last], nodes, now))
+			return len(status.Rests) + details[last].assignment.Assignees
+		}
+	})
+	if err == nil && scope != "" && len(scopes) == 0 {
+		err = errUnknownScope(scope)
+	}
+	return scopes, next, err
 }
 
 // ListSessions returns the live sessions.
@@ -164,7 +203,7 @@ func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsR
 	}
 	var found []registry.SessionStatus
 	var leads [][]string
-	err = s.Read(func(g *registry.Registry, _ replica.Status) {
+	selectIDs := func(g *registry.Registry) []core.SessionID {
 		if p.first {
 			answer.Revision = g.Revision()
 		}
@@ -177,9 +216,15 @@ func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsR
 		}
 		from, _ := slices.BinarySearch(ids, after+1)
 		ids, next = pageOf(ids[from:], p.size)
-		for _, id := range ids {
-			status, _ := g.Session(id)
-			found, leads = append(found, status), append(leads, g.LedBy(id, mostLeads))
+		return slices.Clone(ids)
+	}
+	err = inSlices(s.Read, selectIDs, func(g *registry.Registry) func(core.SessionID) int {
+		return func(id core.SessionID) int {
+			status, live := g.Session(id)
+			if live {
+				found, leads = append(found, status), append(leads, g.LedBy(id, mostLeads))
+			}
+			return status.Led
 		}
 	})
 	for i, status := range found {

@@ -89,7 +89,7 @@ func (s *Server) weigh(ctx context.Context, f func(*registry.Registry)) error {
 	var large bool
 	err := s.Read(func(g *registry.Registry, _ replica.Status) {
 		sessions, scopes, _ := g.Count()
-		if large = sessions*scopes > s.o.MaxWeighed; !large {
+		if large = scopes > MaxSlice || sessions*scopes > s.o.MaxWeighed; !large {
 			f(g)
 		}
 	})

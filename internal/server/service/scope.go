@@ -2,11 +2,11 @@ package service
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
@@ -27,39 +27,38 @@ type scopeDetails struct {
 	failing     registry.Outage // zero unless its leaders fail
 }
 
-// detailsOf reads the details of scopes whose vacancies are explained.
-func detailsOf(g *registry.Registry, scopes []registry.ScopeStatus, byNodes *nodeLed) []scopeDetails {
-	all, now := make([]scopeDetails, len(scopes)), time.Now().UnixNano()
-	for i, scope := range scopes {
-		d := &all[i]
-		d.cordon, d.held = scopeCordonOf(g, scope.Spec.Id), g.Held(scope.Spec.Id, now)
-		d.formerOwner = g.FormerOwner(scope.Spec.Id)
-		if o, failing := g.Failing(scope.Spec.Id, now); failing {
-			d.failing = o
-		}
-		if scope.Assigned != nil {
-			d.assignment, _ = g.Assignment(scope.Spec.Id, now)
-			d.assignment.Led = scope.Led // not a leader whose expiry is queued
-		}
-		if scope.Led {
-			successor, _ := g.Session(scope.Successor)
-			d.ledByNode, d.successor = byNodes.of(scope), successor.Process
-		} else {
-			d.blocked, d.lastHolder = campaigner(g, scope.Vacancy.MemberID, scope.Spec), lastHolder(g.Lease(scope.Spec.Id))
-		}
+// detailsOf reads the details of a scope whose vacancy is explained, at nowNs. nodes comes from nodeSessions.
+func detailsOf(g *registry.Registry, scope registry.ScopeStatus, nodes map[core.SessionID]bool, nowNs int64) (d scopeDetails) {
+	id := scope.Spec.Id
+	d.cordon, d.held, d.formerOwner = scopeCordonOf(g, id), g.Held(id, nowNs), g.FormerOwner(id)
+	if o, failing := g.Failing(id, nowNs); failing {
+		d.failing = o
 	}
-	return all
+	if scope.Assigned != nil {
+		d.assignment, _ = g.Assignment(id, nowNs)
+		d.assignment.Led = scope.Led // not a leader whose expiry is queued
+	}
+	if scope.Led {
+		successor, _ := g.Session(scope.Successor)
+		d.ledByNode, d.successor = ledByNode(g, scope, nodes), successor.Process
+	} else {
+		blocked, _ := g.Session(scope.Vacancy.Session)
+		d.blocked, d.lastHolder = blocked.Process, lastHolder(g.Lease(id))
+	}
+	return d
 }
 
-// campaigner returns the name of a member's first process that campaigns for a scope.
-func campaigner(g *registry.Registry, member string, spec *logpb.ScopeSpec) string {
-	for _, id := range g.SessionsOf(member) {
-		session, _ := g.Session(id)
-		if slices.ContainsFunc(session.Stands, func(s *logpb.Stand) bool { return selects(s.GetSelector(), spec) }) {
-			return session.Process
+// describeScopes adds the present details to a few scopes.
+func (s *Server) describeScopes(scopes []registry.ScopeStatus) []*controlpb.Scope {
+	var details []scopeDetails
+	eachInSlices(s, scopes, func(g *registry.Registry) func(registry.ScopeStatus) int {
+		nodes, now := s.nodeSessions(g), time.Now().UnixNano()
+		return func(scope registry.ScopeStatus) int {
+			details = append(details, detailsOf(g, scope, nodes, now))
+			return details[len(details)-1].assignment.Assignees
 		}
-	}
-	return ""
+	})
+	return scopeProtos(scopes, details)
 }
 
 // lastHolder names the elector that let a Kubernetes Lease expire.

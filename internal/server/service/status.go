@@ -45,11 +45,14 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 	gossip := s.gossiped()
 	answer.TrustProblems = s.trustProblems(access.CallerFrom(ctx))
 	var jobs *registry.JobListing
-	var census *registry.Census
+	var all *roll
+	var handovers []registry.ScopeStatus
+	var drained []string
 	var look *health.Look
+	var ready bool
 	var datesJobs bool // this replica's clock decides which periods have begun
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		jobs, census, look = g.ListJobs().WithClocks(health.ClockShift), g.Census(time.Now().UnixNano()), cmp.Or(s.o.Health, &health.Watch{}).Look(g, st)
+		jobs, all, look = g.ListJobs().WithClocks(health.ClockShift), s.rollOf(g), cmp.Or(s.o.Health, &health.Watch{}).Look(g, st)
 		answer.Stale, answer.Revision = st.NotReadyReason, g.Revision()
 		datesJobs = st.Ready && (st.IsRegistrar || g.ClusterID() == core.DirectCluster)
 		if g.Wait() > 0 {
@@ -61,14 +64,18 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 			answer.Nodes = append(answer.Nodes, row)
 		}
 		answer.Removed = g.RemovedNodes()
-		s.addScopes(g, answer)
-		addPeers(g, gossip, answer)
-		s.addProcesses(g, answer)
-		if st.Ready {
-			answer.Findings = health.StuckDrains(g, maxAiling)
-		}
+		addScopeCordons(g, answer)
+		ready, drained = st.Ready, cordonedLabels(g)
 	})
-	s.addSummary(census, look.Visitor(), answer)
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { handovers = g.HandOvers(maxAiling) })
+	answer.HandOvers, answer.DrainedZones = s.describeScopes(handovers), zonesOf(all.sessions, drained, "")
+	s.addAssignments(all.census, answer)
+	addPeers(all, gossip, answer)
+	addProcesses(all, answer)
+	if ready {
+		answer.Findings = health.StuckDrains(all.census, maxAiling)
+	}
+	s.addSummary(all, look.Visitor(), answer)
 	answer.Findings = slices.Concat(look.Findings(s.o.NodeID, maxScopes), s.storeFindings(), answer.Findings)
 	problems := jobs.Problems(time.Now().UnixNano())
 	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxJobs)])
@@ -85,39 +92,43 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 	return answer
 }
 
-// addScopes adds the scopes that need attention to a status.
-func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
-	handovers, byNodes := g.HandOvers(maxAiling), s.newNodeLed(g)
-	answer.HandOvers = scopeProtos(handovers, detailsOf(g, handovers, byNodes))
-
+func addScopeCordons(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
 	cordoned := g.CordonedScopes()
 	answer.ScopeCordonCount = uint32(len(cordoned))
 	for _, id := range cordoned[:min(len(cordoned), maxAiling)] {
 		answer.ScopeCordons = append(answer.ScopeCordons, scopeCordonOf(g, id))
 	}
+}
 
-	led := byNodes.all(g)
-	slices.SortFunc(led, func(a, b *controlpb.NodeLeadership) int { return cmp.Compare(a.Scope, b.Scope) })
-	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
-
-	for _, a := range g.OrphanedAssignments(maxAiling, time.Now().UnixNano()) {
+// addAssignments adds the assignments that need attention to a status.
+func (s *Server) addAssignments(census *registry.Census, answer *controlpb.ReadStatusResponse) {
+	review := census.ReviewAssignments(maxAiling)
+	eachInSlices(s, review.Scopes, review.Examiner)
+	for _, a := range review.Orphaned {
 		answer.OrphanedAssignments = append(answer.OrphanedAssignments, assignmentProto(a))
 	}
-	unmet, count := g.NotableAssignments(maxAiling, time.Now().UnixNano())
-	answer.UnmetAssignmentCount = uint32(count)
-	for _, a := range unmet {
-		answer.UnmetAssignments = append(answer.UnmetAssignments, assignmentProto(a))
-	}
+	answer.UnmetAssignmentCount = uint32(review.Unmet)
+	eachInSlices(s, review.FirstUnmet(), func(g *registry.Registry) func(string) int {
+		return func(id string) int {
+			a, _ := g.Assignment(id, time.Now().UnixNano())
+			if a.Unmet == "" { // it has been met or removed meanwhile
+				answer.UnmetAssignmentCount--
+			} else {
+				answer.UnmetAssignments = append(answer.UnmetAssignments, assignmentProto(a))
+			}
+			return a.Assignees
+		}
+	})
 }
 
 // addPeers adds the members to a status. Those that have failed come first, so that a large drain does not hide them.
-func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {
-	cordoned := g.Cordoned()
+func addPeers(r *roll, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {
+	cordoned, sessions := r.census.Cordoned(), r.byMember()
 	var failed, others []string
-	for _, id := range knownMembers(g, gossip) {
+	for _, id := range knownMembers(r, gossip) {
 		answer.Members++
 		_, out := slices.BinarySearch(cordoned, id)
-		switch health := memberHealth(g, id, gossip[id].GetStatus()); {
+		switch health := memberHealth(sessions[id], gossip[id].GetStatus()); {
 		case health == core.HealthSuspect.String(), health == core.HealthDead.String():
 			failed = append(failed, id)
 		case out, health != core.HealthAlive.String():
@@ -125,16 +136,14 @@ func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *c
 		}
 	}
 	ailing := slices.Concat(failed, others)
-	answer.AilingMembers = uint32(len(ailing))
-	for _, id := range ailing[:min(len(ailing), maxAiling)] {
-		answer.Ailing = append(answer.Ailing, peerOf(g, id, gossip[id]))
-	}
+	answer.AilingMembers, answer.Ailing = uint32(len(ailing)), r.peers(ailing[:min(len(ailing), maxAiling)], gossip)
 }
 
-// addProcesses adds the processes and the drained zones to a status. Sessions with the same name count as one process.
+// addProcesses adds the processes to a status. Sessions with the same name count as one process.
 // Unresponsive processes come first.
-func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
-	sessions := g.Sessions()
+func addProcesses(r *roll, answer *controlpb.ReadStatusResponse) {
+	sessions := r.sessions
+	var shown []registry.SessionStatus
 	ailing := map[[2]string]bool{} // by member and process
 	var silent, alive []int
 	for i, session := range sessions {
@@ -154,11 +163,11 @@ func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatus
 			continue
 		}
 		answer.AilingProcessCount++
-		if len(answer.AilingProcesses) < maxAiling {
-			answer.AilingProcesses = append(answer.AilingProcesses, s.processProto(g, session))
+		if len(shown) < maxAiling {
+			shown = append(shown, session)
 		}
 	}
-	answer.Processes, answer.DrainedZones = uint32(len(ailing)), zonesOf(sessions, g.GroupCordons(), "")
+	answer.Processes, answer.AilingProcesses = uint32(len(ailing)), r.processes(shown)
 }
 
 // withReachability completes what only a Raft registrar knows at first hand. The registrar hears from a node as long

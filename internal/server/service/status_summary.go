@@ -3,8 +3,8 @@ package service
 import (
 	"strings"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/monitor/summary"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -12,12 +12,16 @@ import (
 // maxShares is how many shares of processes a status has, over all sets.
 const maxShares = 2000
 
-// addSummary adds the counts of scopes, the sets, vacancies and troubled workers to a status, and shows every scope to visit.
-// The caller must not hold the registry.
-func (s *Server) addSummary(census *registry.Census, visit func(*registry.CensusEntry), answer *controlpb.ReadStatusResponse) {
+// addSummary adds the counts of scopes, the sets, vacancies, troubled workers and the scopes that nodes lead to a status, and
+// shows every scope to visit. The caller must not hold the registry.
+func (s *Server) addSummary(r *roll, visit func(*registry.CensusEntry), answer *controlpb.ReadStatusResponse) {
 	vacancies := summary.First{N: maxAiling, Order: strings.Compare}
 	others := summary.First{N: maxAiling, Order: summary.ByImportance}
-	sum := summary.Of(census, func(e *registry.CensusEntry) {
+	var ledByNodes []string
+	sum := summary.Of(r.census, func(e *registry.CensusEntry) {
+		if r.nodes[core.SessionID(e.Leader.GetId())] {
+			ledByNodes = append(ledByNodes, e.Scope.Spec.Id)
+		}
 		if visit(e); e.Leader != nil || e.Idle {
 			return
 		}
@@ -31,18 +35,14 @@ func (s *Server) addSummary(census *registry.Census, visit func(*registry.Census
 	sum.LimitShares(maxShares)
 	answer.Sets, answer.SetCount = sum.Sets, uint32(sum.SetCount)
 	answer.Vacancies, answer.OtherVacancies = s.vacancyProtos(vacancies.Sorted()), s.vacancyProtos(others.Sorted())
-	addTroubledWorkers(census.TroubledWorkers(), answer)
+	addTroubledWorkers(r.census.TroubledWorkers(), answer)
+	s.addLedByNodes(ledByNodes, answer)
 }
 
 func (s *Server) vacancyProtos(entries []registry.CensusEntry) []*controlpb.Scope {
-	if len(entries) == 0 {
-		return nil
-	}
 	var scopes []registry.ScopeStatus
 	for _, e := range entries {
 		scopes = append(scopes, e.Status())
 	}
-	var details []scopeDetails
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { details = detailsOf(g, scopes, s.newNodeLed(g)) })
-	return scopeProtos(scopes, details)
+	return s.describeScopes(scopes)
 }

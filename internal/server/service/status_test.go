@@ -26,8 +26,9 @@ func TestALargeDrainHidesNoFailedMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer := &controlpb.ReadStatusResponse{}
-	addPeers(g, nil, answer)
-	(&Server{}).addProcesses(g, answer)
+	all := (&Server{}).rollOf(g)
+	addPeers(all, nil, answer)
+	addProcesses(all, answer)
 	if answer.AilingMembers != maxAiling+1 || answer.Ailing[0].Id != "z" || answer.AilingProcesses[0].MemberId != "z" {
 		t.Errorf("the unresponsive member z is not first: %v", answer)
 	}

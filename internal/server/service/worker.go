@@ -31,15 +31,20 @@ func addTroubledWorkers(all []registry.TroubledWorker, answer *controlpb.ReadSta
 	}
 }
 
-// addAdmission says how a process is admitted to some shards. The middle one stands for them all, because a stray scope below
+// addAdmission says how processes are admitted to some shards. The middle one stands for them all, because a stray scope below
 // a set's prefix usually sorts first or last.
-func addAdmission(p *controlpb.Process, g *registry.Registry, scopes []string) {
+func (s *Server) addAdmission(processes []*controlpb.Process, scopes []string) {
 	if len(scopes) == 0 {
 		return
 	}
-	id, scope := core.SessionID(p.Session), scopes[len(scopes)/2]
-	p.Unproven = g.Unproven(id, scope)
-	if why := g.HeldBack(id, scope, time.Now().UnixNano()); why != registry.ObstacleOpening {
-		p.HeldBack = string(why)
-	}
+	scope, now := scopes[len(scopes)/2], time.Now().UnixNano()
+	eachInSlices(s, processes, func(g *registry.Registry) func(*controlpb.Process) int {
+		return func(p *controlpb.Process) int {
+			p.Unproven = g.Unproven(core.SessionID(p.Session), scope)
+			if why := g.HeldBack(core.SessionID(p.Session), scope, now); why != registry.ObstacleOpening {
+				p.HeldBack = string(why)
+			}
+			return 0
+		}
+	})
 }

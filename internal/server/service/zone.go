@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/auth/access"
@@ -38,19 +37,29 @@ func (s *Server) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (
 	}
 	answer := &controlpb.ListZonesResponse{}
 	var sessions []registry.SessionStatus
-	var cordons []*logpb.GroupCordon
+	var drained []string
 	err := s.Read(func(g *registry.Registry, _ replica.Status) {
-		answer.Revision, sessions, cordons = g.Revision(), g.Sessions(), g.GroupCordons()
+		answer.Revision, sessions, drained = g.Revision(), g.Sessions(), cordonedLabels(g)
 	})
 	if err != nil {
 		return nil, err
 	}
-	answer.Zones = zonesOf(sessions, cordons, key)
+	answer.Zones = zonesOf(sessions, drained, key)
 	return answer, nil
 }
 
+// cordonedLabels lists the drained zones as KEY=VALUE.
+func cordonedLabels(g *registry.Registry) (labels []string) {
+	for _, c := range g.GroupCordons() {
+		if c.Label != "" {
+			labels = append(labels, c.Label)
+		}
+	}
+	return labels
+}
+
 // zonesOf describes the drained zones and, unless key is empty, the zones that the sessions name in that label.
-func zonesOf(sessions []registry.SessionStatus, cordons []*logpb.GroupCordon, key string) (all []*controlpb.Zone) {
+func zonesOf(sessions []registry.SessionStatus, drained []string, key string) (all []*controlpb.Zone) {
 	zones := map[[2]string]*controlpb.Zone{} // by label and name
 	add := func(label, name string, drained bool) {
 		if id := [2]string{label, name}; name != "" && zones[id] == nil {
@@ -58,8 +67,8 @@ func zonesOf(sessions []registry.SessionStatus, cordons []*logpb.GroupCordon, ke
 			all = append(all, zones[id])
 		}
 	}
-	for _, c := range cordons {
-		label, name, _ := strings.Cut(c.Label, "=")
+	for _, zone := range drained {
+		label, name, _ := strings.Cut(zone, "=")
 		add(label, name, true)
 	}
 	counted := map[[4]string]bool{} // sessions with the same name are one process

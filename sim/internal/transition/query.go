@@ -35,6 +35,7 @@ func (s *Step) CheckQueries(g *registry.Registry) {
 	q.shards()
 	q.workers()
 	q.failing()
+	q.copies()
 }
 
 // failing compares what status and explain say about leaders that keep failing.

@@ -8,9 +8,9 @@ import (
 
 // BestAssignee returns the best candidate among the sessions that would meet the assignment of a scope.
 func (f *Forecast) BestAssignee(sc *scope, except Exclusion) (best Candidate) {
-	for _, id := range f.g.SessionsByMember[sc.Assigned.GetMemberId()] {
+	for _, id := range f.g.Assignees(sc) {
 		s := f.g.Sessions[id]
-		if !sc.AssignedTo(s) || except(s) {
+		if except(s) {
 			continue
 		}
 		if c, ok := f.g.CandidateFor(s, sc); ok {

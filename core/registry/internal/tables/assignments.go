@@ -2,6 +2,8 @@ package tables
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -35,10 +37,34 @@ func (s *Scope) AssignedTo(x *Session) bool {
 	return a != nil && x != nil && a.MemberId == x.MemberId && x.matchesProcess(a.Process)
 }
 
+// Assignees lists the live sessions that would meet the assignment of a scope, oldest first. It does not read the other processes of
+// their member. The list must not be modified.
+func (g *Tables) Assignees(sc *Scope) (found []core.SessionID) {
+	member, process := sc.Assigned.GetMemberId(), sc.Assigned.GetProcess()
+	if process == "" {
+		return g.SessionsByMember[member]
+	}
+	key := ownerKey(&logpb.Session{MemberId: member, Process: process})
+	if key == 0 { // SessionsByOwner omits it
+		return Without(g.SessionsByMember[member], func(id core.SessionID) bool { return !sc.AssignedTo(g.Sessions[id]) })
+	}
+	for _, s := range g.SessionsByOwner[key] {
+		if sc.AssignedTo(s) {
+			found = append(found, s.ID())
+		}
+	}
+	// The name of a process that gave none ends in the id of its session.
+	id, _ := strconv.ParseUint(process[strings.LastIndexByte(process, '-')+1:], 10, 64)
+	if s := g.Sessions[core.SessionID(id)]; sc.AssignedTo(s) && s.Process == "" {
+		found = append(found, s.ID())
+		slices.Sort(found)
+	}
+	return found
+}
+
 // ReservedByAssignment reports whether an assignment keeps the rebalancer away from a scope.
 func (g *Tables) ReservedByAssignment(sc *Scope) bool {
-	meets := func(id core.SessionID) bool { return sc.AssignedTo(g.Sessions[id]) }
-	return sc.Assigned != nil && (!g.Follows(rule.AbsentAssigneesReserveNothing) || sc.AssignedTo(sc.LeaderSession) || slices.ContainsFunc(g.SessionsByMember[sc.Assigned.MemberId], meets))
+	return sc.Assigned != nil && (!g.Follows(rule.AbsentAssigneesReserveNothing) || sc.AssignedTo(sc.LeaderSession) || len(g.Assignees(sc)) > 0)
 }
 
 // TrackUnmet updates the index of unmet assignments after the leader of a scope has changed.
