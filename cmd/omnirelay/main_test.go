@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
+	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/auth/access"
 	"github.com/omnirelay/leadership/internal/network/transport"
@@ -31,6 +32,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	supervisor.Enter() // its helpers are this program under other names
 	testscript.Main(m, map[string]func(){"omnirelay": main})
 }
 
