@@ -30,16 +30,31 @@ func appendMessage(b []byte, m protoreflect.Message) []byte {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
-		if field.HasPresence() && !m.Has(field) {
+		has := m.Has(field)
+		if !has && field.HasPresence() {
 			continue
 		}
 		if b[len(b)-1] != '{' {
 			b = append(b, ',')
 		}
 		b = append(appendText(b, field.JSONName()), ':')
-		b = appendField(b, field, m.Get(field))
+		if has {
+			b = appendField(b, field, m.Get(field))
+		} else { // most fields are empty, and Get is slow
+			b = appendEmpty(b, field)
+		}
 	}
 	return append(b, '}')
+}
+
+func appendEmpty(b []byte, field protoreflect.FieldDescriptor) []byte {
+	switch {
+	case field.IsMap():
+		return append(b, "{}"...)
+	case field.IsList():
+		return append(b, "[]"...)
+	}
+	return appendValue(b, field, field.Default())
 }
 
 func appendField(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Value) []byte {

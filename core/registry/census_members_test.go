@@ -159,6 +159,9 @@ func TestIndexedAnswersEqualThoseOfAScan(t *testing.T) {
 		ids := s.Reg.SessionsAfter(0, 99)
 		for i, led := range census.LedBy(ids, 2) {
 			equal("LedBy", led, s.Reg.LedBy(ids[i], 2))
+			all := s.Reg.LedBy(ids[i], 99)
+			second := s.Reg.FirstLedBy(ids[i], func(spec *logpb.ScopeSpec) bool { return spec.Id != all[0] })
+			equal("FirstLedBy", second.GetId(), append(all, "", "")[1])
 		}
 	})
 }

@@ -139,17 +139,19 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 	e.OpenFailed = sc.OpenFailed
 	ranked, excluded := g.rankAll(sc, wallNs)
 	reference := slices.IndexFunc(ranked, func(c election.Candidate) bool { return c.Session == sc.LeaderSession })
+	e.Candidates = slices.Grow(e.Candidates, len(ranked)+len(excluded))
 	for _, c := range ranked {
 		described := describeCandidate(c, sc, g.obstacleOf(c.Session, sc))
 		if other := &ranked[max(reference, 0)]; other.Session != c.Session {
 			described.Basis, described.Ahead = c.BasisAgainst(other), c.Better(other)
 		}
-		described.HeldBack = g.HeldBack(c.Session.ID(), scope, wallNs)
+		described.HeldBack = g.heldBack(c.Session, sc, wallNs)
 		e.Candidates = append(e.Candidates, described)
 	}
 	e.Candidates = append(e.Candidates, excluded...)
 	if at := slices.IndexFunc(e.Candidates, func(c Candidate) bool { return c.Leader }); at > 0 {
-		e.Candidates = slices.Concat(e.Candidates[at:at+1], e.Candidates[:at], e.Candidates[at+1:])
+		leader := e.Candidates[at]
+		e.Candidates = slices.Insert(slices.Delete(e.Candidates, at, at+1), 0, leader)
 	}
 	return e, true
 }
@@ -157,6 +159,7 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 // rankAll sorts the sessions that can be elected, and the leader if it campaigns. It describes the others.
 func (g *Registry) rankAll(sc *scope, wallNs int64) (ranked []election.Candidate, excluded []Candidate) {
 	f := g.m.NewForecast(wallNs)
+	ranked = make([]election.Candidate, 0, len(g.m.Sessions))
 	for _, p := range g.m.State.Sessions {
 		s := g.m.Sessions[core.SessionID(p.Id)]
 		switch c, campaigns := g.anyCandidate(s, sc); {

@@ -2,10 +2,11 @@ package registry
 
 // These names let the tests of package registry_test reach private limits and functions.
 const (
-	FailureShown = failureShown
-	PlanWindow   = planWindow
-	StopTime     = stopTime
-	ZoneAliases  = zoneAliases
+	FailureShown  = failureShown
+	PlanWindow    = planWindow
+	RenewalWindow = renewalWindow
+	StopTime      = stopTime
+	ZoneAliases   = zoneAliases
 )
 
 var (

@@ -106,9 +106,25 @@ func (g *Registry) NextSession() core.SessionID { return core.SessionID(g.m.Stat
 
 // LedBy lists the first n scopes that a live session leads, sorted.
 func (g *Registry) LedBy(id core.SessionID, n int) []string {
+	leads := g.m.Sessions[id].Leads
+	if len(leads) <= n {
+		return core.SortedKeys(leads)
+	}
 	ids := tables.FirstIDs{N: n}
-	core.SortedKeysWhere(g.m.Sessions[id].Leads, func(sc *scope) bool { ids.Add(sc.Spec.Id); return false })
+	core.SortedKeysWhere(leads, func(sc *scope) bool { ids.Add(sc.Spec.Id); return false })
 	return ids.Sorted()
+}
+
+// FirstLedBy returns the specification of the first scope by id that a live session leads and that wanted accepts, or nil. It must
+// not be modified.
+func (g *Registry) FirstLedBy(id core.SessionID, wanted func(*logpb.ScopeSpec) bool) (first *logpb.ScopeSpec) {
+	core.SortedKeysWhere(g.m.Sessions[id].Leads, func(sc *scope) bool {
+		if (first == nil || sc.Spec.Id < first.Id) && wanted(sc.Spec) {
+			first = sc.Spec
+		}
+		return false
+	})
+	return first
 }
 
 // View returns the view to send to a session's member after the view at position, or nil if nothing has changed. Its size is

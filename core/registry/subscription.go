@@ -2,6 +2,7 @@ package registry
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -191,6 +192,9 @@ func (r *renewals) elected() {
 	}
 }
 
+// renewalWindow is how many leaderships one poll examines for renewals, even if none passes the filter.
+const renewalWindow = 2048
+
 // renew queues RENEWED items for a reader that has read everything else, for at most about room
 // leaderships, and returns when to call it again. Without a registrar no lease is renewed, so a
 // replica that has had no contact with one for a TTL reports nothing: another member may lead by now.
@@ -203,9 +207,9 @@ func (s *Subscription) renew(now, lastContact core.Time, g *Registry, room int) 
 		return r.next
 	}
 	next = core.Never
-	unresponsive := false
+	unresponsive, examined := false, 0
 	for _, leader := range s.leaders(g) {
-		if len(s.pending) >= room {
+		if len(s.pending) >= room || examined >= renewalWindow {
 			return now // continue later, so as not to block the registry for long
 		}
 		ttl := time.Duration(leader.TtlNs)
@@ -216,7 +220,7 @@ func (s *Subscription) renew(now, lastContact core.Time, g *Registry, room int) 
 		if due && now.Sub(lastContact) < ttl {
 			last = renewal{now, leader.Noted}
 			r.latest[leader.ID()] = last
-			s.queueRenewals(leader)
+			examined += s.queueRenewals(leader)
 		}
 		if unresponsive = unresponsive || leader.Noted; !leader.Noted {
 			next = min(next, max(last.at, now.Add(-every/2)).Add(every))
@@ -246,9 +250,17 @@ func (s *Subscription) leaders(g *Registry) (leading []*session) {
 	return leading
 }
 
-func (s *Subscription) queueRenewals(leader *session) {
-	for _, scope := range core.SortedKeysWhere(leader.Leads, func(sc *scope) bool { return s.filter.admits(sc.Spec.Id) }) {
-		t := leader.Leads[scope].Token()
-		s.pending = append(s.pending, StreamItem{Kind: core.EventRenewed, Token: &t})
+// queueRenewals returns how many leaderships it has examined.
+func (s *Subscription) queueRenewals(leader *session) int {
+	ids, examined := []string{s.filter.Scope}, 1
+	if !s.filter.single() {
+		ids, examined = core.SortedKeysWhere(leader.Leads, func(sc *scope) bool { return s.filter.admits(sc.Spec.Id) }), len(leader.Leads)
 	}
+	tokens := make([]core.Token, len(ids))
+	s.pending = slices.Grow(s.pending, len(ids))
+	for i, id := range ids {
+		tokens[i] = leader.Leads[id].Token()
+		s.pending = append(s.pending, StreamItem{Kind: core.EventRenewed, Token: &tokens[i]})
+	}
+	return examined
 }

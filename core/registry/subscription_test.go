@@ -337,3 +337,17 @@ func TestTheFloorOfHistoryOnlyRises(t *testing.T) {
 		t.Errorf("a reader of what was lost goes on without a resync: %v", items)
 	}
 }
+
+func TestAPollExaminesALimitedNumberOfLeadershipsForRenewals(t *testing.T) {
+	const members, scopes = 6, 6000
+	g := registrytest.NewLarge(t, scopes, members, false)
+	s, polls := registry.NewSubscription(registry.Filter{Scope: "other/*"}, new(g.EndCursor())).WithRenewals(), 0
+	for next := core.Time(0); next == 0; polls++ {
+		if _, next = s.PollAt(0, 0, g, 100); polls > members {
+			t.Fatal("the renewals do not end")
+		}
+	}
+	if want := scopes / (registry.RenewalWindow + scopes/members); polls <= want {
+		t.Errorf("the leaderships were examined in %d polls, want more than %d", polls, want)
+	}
+}

@@ -86,11 +86,8 @@ func (c Caller) MayRenew(g *registry.Registry, id core.SessionID) error {
 		return nil
 	}
 	// A session keeps leading a scope after it has withdrawn its candidacy.
-	for _, led := range g.LedBy(id, session.Led) {
-		scope, _ := g.Scope(led)
-		if err := c.mayLead(grants, scope.Spec); err != nil {
-			return err
-		}
+	if lost := g.FirstLedBy(id, func(spec *logpb.ScopeSpec) bool { return c.mayLead(grants, spec) != nil }); lost != nil {
+		return c.mayLead(grants, lost)
 	}
 	return nil
 }

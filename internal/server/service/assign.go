@@ -140,33 +140,41 @@ func (s *Server) ListAssignments(ctx context.Context, r *controlpb.ListAssignmen
 		return nil, err
 	}
 	answer := &controlpb.ListAssignmentsResponse{}
-	read := func(p part) (assignments []*controlpb.Assignment, next *string, err error) {
-		ids := []string{r.GetScope()}
-		if r.GetScope() == "" || strings.HasSuffix(r.GetScope(), "*") {
-			ids, next = pageOf(s.listing().Assigned(registry.AssignmentQuery{Pattern: r.GetScope(), After: p.after, Limit: p.size + 1, Unmet: r.GetUnmet()}), p.size)
-		}
-		found := make([]registry.AssignmentStatus, 0, len(ids))
-		err = inSlices(s.Read, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
-			now := time.Now().UnixNano()
-			return func(id string) int {
-				a, assigned := g.Assignment(id, now)
-				if assigned && id > p.after && (a.Unmet != "" || !r.GetUnmet()) {
-					scope, _ := g.Scope(id)
-					a.Led = a.Led && !scope.Orphaned
-					found = append(found, a)
-				}
-				return a.Assignees
-			}
-		})
-		for _, a := range found {
-			assignments = append(assignments, assignmentProto(a))
-		}
-		return assignments, next, err
-	}
+	read := func(p part) ([]*controlpb.Assignment, *string, error) { return s.assignments(r, p, answer) }
 	if answer.Assignments, answer.Next, err = list(ctx, r, answer, (*controlpb.Assignment).GetScope, read); err != nil {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// assignments reads a part of the assignments that r asks for. The first part also sets the revision in answer.
+func (s *Server) assignments(r *controlpb.ListAssignmentsRequest, p part, answer *controlpb.ListAssignmentsResponse) (all []*controlpb.Assignment, next *string, err error) {
+	sel := selection{ids: []string{r.GetScope()}}
+	if r.GetScope() == "" || strings.HasSuffix(r.GetScope(), "*") {
+		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string {
+			scopes := g.List()
+			return func(after string, n int) []string {
+				return scopes.Assigned(registry.AssignmentQuery{Pattern: r.GetScope(), After: after, Limit: n, Unmet: r.GetUnmet()})
+			}
+		})
+	}
+	found := make([]registry.AssignmentStatus, 0, len(sel.ids))
+	err = inSlices(s.Read, sel.items(p, &answer.Revision), func(g *registry.Registry) func(string) int {
+		now := time.Now().UnixNano()
+		return func(id string) int {
+			a, assigned := g.Assignment(id, now)
+			if assigned && id > p.after && (a.Unmet != "" || !r.GetUnmet()) {
+				scope, _ := g.Scope(id)
+				a.Led = a.Led && !scope.Orphaned
+				found = append(found, a)
+			}
+			return a.Assignees
+		}
+	})
+	for _, a := range found {
+		all = append(all, assignmentProto(a))
+	}
+	return all, sel.next, err
 }
 
 // preparePatternRead is like prepareList, and also accepts a pattern of scopes.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/auth/access"
 	"github.com/omnirelay/leadership/internal/monitor/health"
 	"github.com/omnirelay/leadership/internal/server/jobs"
@@ -81,14 +80,12 @@ func (s *Server) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*c
 // readJobs reads the job of one scope, or a part of all jobs if scope is empty. The first part also sets the
 // revision in answer.
 func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsResponse) (listed []*controlpb.Job, next *string, err error) {
-	ids := []string{scope}
+	sel := selection{ids: []string{scope}}
 	if scope == "" {
-		var all *registry.JobListing
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.ListJobs() })
-		ids, next = pageOf(all.Scopes(p.after, p.size+1), p.size)
+		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string { return g.ListJobs().Scopes })
 	}
-	found, histories := make([]registry.JobStatus, 0, len(ids)), make([]registry.JobHistory, 0, len(ids))
-	err = inSlices(s.Read, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
+	found, histories := make([]registry.JobStatus, 0, len(sel.ids)), make([]registry.JobHistory, 0, len(sel.ids))
+	err = inSlices(s.Read, sel.items(p, &answer.Revision), func(g *registry.Registry) func(string) int {
 		return func(id string) int {
 			job, known := g.Job(id)
 			if known {
@@ -108,5 +105,5 @@ func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsRespon
 		}
 		listed = append(listed, job)
 	}
-	return listed, next, err
+	return listed, sel.next, err
 }

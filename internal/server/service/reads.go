@@ -130,11 +130,15 @@ func (s *Server) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest)
 
 // scopes reads one scope, or a part of all scopes if scope is empty. The first part also sets the revision in answer.
 func (s *Server) scopes(scope string, p part, answer *controlpb.ListScopesResponse) (scopes []*controlpb.Scope, next *string, err error) {
-	ids := []string{scope}
+	sel := selection{ids: []string{scope}}
 	if scope == "" {
-		ids, next = pageOf(s.listing().IDs(p.after, p.size+1, false), p.size)
+		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string {
+			all := g.List()
+			return func(after string, n int) []string { return all.IDs(after, n, false) }
+		})
 	}
-	found, details := make([]registry.ScopeStatus, 0, min(len(ids), MaxSlice)), make([]scopeDetails, 0, min(len(ids), MaxSlice))
+	size := min(len(sel.ids), MaxSlice)
+	found, details := make([]registry.ScopeStatus, 0, size), make([]scopeDetails, 0, size)
 	setExpiry := s.expiries()
 	readAndConvert := func(f func(*registry.Registry, replica.Status)) error {
 		found, details = found[:0], details[:0]
@@ -147,7 +151,7 @@ func (s *Server) scopes(scope string, p part, answer *controlpb.ListScopesRespon
 		scopes = append(scopes, scopeProtos(found, details)...)
 		return err
 	}
-	err = inSlices(readAndConvert, partOf(p, ids, &answer.Revision), func(g *registry.Registry) func(string) int {
+	err = inSlices(readAndConvert, sel.items(p, &answer.Revision), func(g *registry.Registry) func(string) int {
 		now := time.Now().UnixNano()
 		explainVacancy, nodes := g.VacancyExplainer(now), s.nodeSessions(g)
 		return func(id string) int {
@@ -165,7 +169,7 @@ func (s *Server) scopes(scope string, p part, answer *controlpb.ListScopesRespon
 	if err == nil && scope != "" && len(scopes) == 0 {
 		err = errUnknownScope(scope)
 	}
-	return scopes, next, err
+	return scopes, sel.next, err
 }
 
 // ListSessions returns the live sessions.

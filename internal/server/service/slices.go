@@ -1,6 +1,8 @@
 package service
 
 import (
+	"cmp"
+
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 )
@@ -50,18 +52,28 @@ func eachInSlices[T any](s *Server, items []T, begin func(*registry.Registry) fu
 	}
 }
 
-// partOf returns the items argument of inSlices for a part of a list. It stores the revision at which the response starts.
-func partOf(p part, ids []string, revision *uint64) func(*registry.Registry) []string {
-	return func(g *registry.Registry) []string {
-		if p.first {
-			*revision = g.Revision()
-		}
-		return ids
-	}
+// selection is a part of a list whose items have yet to be read.
+type selection struct {
+	ids      []string
+	next     *string
+	revision uint64 // of the copy from which the ids come; 0 if the caller named one scope
 }
 
-// listing copies the scopes and sessions.
-func (s *Server) listing() (all *registry.Listing) {
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.List() })
-	return all
+// selectPart returns the ids that a part of a list has in a copy. take makes that copy, and its result selects the first n ids.
+func (s *Server) selectPart(p part, take func(*registry.Registry) func(after string, n int) []string) (sel selection) {
+	var first func(string, int) []string
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { first, sel.revision = take(g), g.Revision() })
+	sel.ids, sel.next = pageOf(first(p.after, p.size+1), p.size)
+	return sel
+}
+
+// items returns the argument of inSlices. For the first part it stores the revision of the response, which nothing in the
+// response is older than. A caller that follows the events from there therefore misses no change.
+func (sel selection) items(p part, revision *uint64) func(*registry.Registry) []string {
+	return func(g *registry.Registry) []string {
+		if p.first {
+			*revision = cmp.Or(sel.revision, g.Revision())
+		}
+		return sel.ids
+	}
 }

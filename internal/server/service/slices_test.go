@@ -130,7 +130,12 @@ func TestAListInSlicesHasEveryLastingItemOnce(t *testing.T) {
 		}
 		node.Declare(fmt.Sprint("a/new", holds))
 	}
+	var before uint64
+	node.Node.View(func(g *registry.Registry, _ replica.Status) { before = g.Revision() })
 	answer, err := s.ListScopes(t.Context(), &controlpb.ListScopesRequest{})
+	if answer.GetRevision() != before {
+		t.Errorf("the list has revision %d, but lacks the scopes that were declared after %d", answer.GetRevision(), before)
+	}
 	want := []string{core.GlobalControl}
 	for i := range shards {
 		want = append(want, shardID(i))

@@ -3,6 +3,7 @@ package transition
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -27,6 +28,7 @@ func (q queries) copies() {
 	for _, x := range a.Sessions {
 		id := core.SessionID(x.Id)
 		q.answer("Census.LedBy", c.LedBy([]core.SessionID{id}, 2)[0], q.g.LedBy(id, 2))
+		q.answer("FirstLedBy", q.g.FirstLedBy(id, func(*logpb.ScopeSpec) bool { return true }).GetId(), strings.Join(q.g.LedBy(id, 1), ""))
 	}
 	var leaders []string
 	for _, t := range q.g.List().Leaders("", 2) {
