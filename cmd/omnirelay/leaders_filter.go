@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +54,7 @@ func (a *asker) printMatchingLeaders(ctx context.Context) error {
 	return a.print(answer)
 }
 
-// scopesMatching takes an id, a pattern, or "" for all scopes. Lists are sorted, so it reads only the pages that a pattern covers.
+// scopesMatching takes an id, a pattern, or "" for all scopes.
 func (a *asker) scopesMatching(ctx context.Context, pattern string) (*controlpb.ListScopesResponse, error) {
 	if !strings.Contains(pattern, "*") {
 		return a.ListScopes(ctx, &controlpb.ListScopesRequest{Scope: pattern})
@@ -63,17 +62,10 @@ func (a *asker) scopesMatching(ctx context.Context, pattern string) (*controlpb.
 	if err := core.CheckScopePattern(pattern); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	all := &controlpb.ListScopesResponse{}
-	for after := strings.TrimSuffix(pattern, "*"); core.MatchScope(pattern, after); {
-		page := &controlpb.ListScopesResponse{}
-		if err := a.call(ctx, controlpb.LeadershipRegistryService_ListScopes_FullMethodName, &controlpb.ListScopesRequest{After: after}, page, nil); err != nil {
-			return nil, a.explain(ctx, err)
-		}
-		all.Revision, all.Scopes, after = cmp.Or(all.Revision, page.Revision), append(all.Scopes, page.Scopes...), page.GetNext()
+	all, err := a.readSelected(ctx, []string{pattern}, false)
+	if err != nil {
+		return nil, err
 	}
-	all.Scopes = slices.DeleteFunc(all.Scopes, func(s *controlpb.Scope) bool { return !core.MatchScope(pattern, s.GetId()) })
 	if len(all.Scopes) == 0 {
 		return nil, fmt.Errorf("%w %s", errNoMatch, pattern)
 	}

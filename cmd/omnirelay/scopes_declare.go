@@ -129,7 +129,7 @@ func (a *asker) showDeclared(ctx context.Context, answer *controlpb.DeclareScope
 
 // declareWithZones declares the scopes on the command line, and sets the zone preference of those that exist.
 func declareWithZones(ctx context.Context, a *asker, zones *controlpb.ZonePreference) error {
-	there, err := a.current(ctx, "")
+	there, err := a.selected(ctx, a.args...)
 	if err != nil {
 		return err
 	}
