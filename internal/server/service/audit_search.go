@@ -21,7 +21,9 @@ func (s *Server) searchAudit(ctx context.Context, q auditquery.Query) (auditquer
 	if err := bulk.Acquire(ctx, bulk.Lists); err != nil {
 		return page, extent, err
 	}
-	err := s.Read(func(g *registry.Registry, _ replica.Status) { page, extent = auditquery.SearchHistory(g.History(), q) })
+	var recent []*core.Record
+	err := s.Read(func(g *registry.Registry, _ replica.Status) { recent, extent = auditquery.Recent(g.History(), q) })
+	page = auditquery.Search(recent, q)
 	if bulk.Release(ctx); err != nil || s.o.Audit == nil || extent.First <= 1 {
 		return page, extent, err
 	}

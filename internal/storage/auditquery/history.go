@@ -1,19 +1,31 @@
 package auditquery
 
-import "github.com/omnirelay/leadership/core/registry"
+import (
+	"cmp"
+	"slices"
 
-// SearchHistory searches the records that the registry has in memory. If it has none, the extent begins with the next
-// record.
-func SearchHistory(h *registry.History, q Query) (page Page, extent Extent) {
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+// Recent returns the records that the registry has in memory between the sequence numbers of q. They can be searched after the
+// registry is released. The extent is that of all its records; if it has none, the extent begins with the next record.
+func Recent(h *registry.History, q Query) ([]*core.Record, Extent) {
 	all := h.Records()
 	if len(all) == 0 {
 		last, _ := h.Head()
-		return page, Extent{First: last + 1, Last: last}
+		return nil, Extent{First: last + 1, Last: last}
 	}
-	extent = Extent{First: h.First().Seq, Last: h.Last().Seq, FirstWallNs: h.First().WallNs}
+	extent := Extent{First: h.First().Seq, Last: h.Last().Seq, FirstWallNs: h.First().WallNs}
 	if q.After >= extent.First {
 		all, _ = h.AfterSeq(q.After, len(all))
 	}
+	end, _ := slices.BinarySearchFunc(all, q.Before, func(r *core.Record, seq uint64) int { return cmp.Compare(r.Seq, seq) })
+	return slices.Clone(all[:end]), extent
+}
+
+// Search searches records that are in memory, oldest first.
+func Search(all []*core.Record, q Query) (page Page) {
 	for i := range all {
 		r := all[i]
 		if q.Descending {
@@ -28,7 +40,7 @@ func SearchHistory(h *registry.History, q Query) (page Page, extent Extent) {
 		}
 		page.Records = append(page.Records, r)
 	}
-	return page, extent
+	return page
 }
 
 // JoinExtents puts the stored records that are older than the history before it.
