@@ -50,7 +50,11 @@ func (u *uplink) receive(l *link, m core.ReplicaMessage) {
 		l.failedSession = false
 	}
 	u.member.flush(now)
-	u.member.poke()
+	if m.Ack != nil {
+		u.member.acknowledged(now)
+	} else {
+		u.member.poke() // the loop joins what several messages cause
+	}
 }
 
 // replied leaves a node that cannot serve, and passes the answer of any other on. mu is held.

@@ -29,6 +29,7 @@ type session struct {
 	// Guarded by mu.
 	started       bool
 	opening       string    // the id of the request to open a session, while it is unanswered
+	planned       core.Time // when the loop expects something to be due
 	alignAt       core.Time // when to send the next keepalive early
 	firstRevision uint64    // of the first welcome
 	warnedOfTTL   bool
@@ -82,7 +83,7 @@ func (s *session) flush(now core.Time) { s.user.flush(s.own, now) }
 
 // hasLeaseToLose reports whether the member must reach a node soon, to renew its lease or to release its scopes. mu is held.
 func (s *session) hasLeaseToLose(now core.Time) bool {
-	return !s.own.lapsed() || s.own.member.Until(now) > now
+	return int64(now) < s.own.until.Load() || s.own.member.Until(now) > now
 }
 
 // welcomed adopts the settings of a node. The member id never changes, because the session belongs to it. mu is held.

@@ -26,8 +26,12 @@ const (
 
 	// resignationPoll is how often a drain checks whether its scopes have been released.
 	resignationPoll = 5 * time.Millisecond
-	// turnEvery bounds how late a client notices that the machine was suspended.
+	// turnEvery bounds how late a client notices that the machine was suspended, where no timer counts that time.
 	turnEvery = 250 * time.Millisecond
+	// timerSlack is how far a Go timer may fall behind the lease clock before the client is woken without it.
+	timerSlack = 10 * time.Millisecond
+	// longestSleep is how long a client sleeps if nothing is due.
+	longestSleep = time.Hour
 	// learnEvery is how often a client asks which nodes there are.
 	learnEvery = time.Minute
 	// explainEvery is how often this process finds out what it waits for. With a question that

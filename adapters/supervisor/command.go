@@ -5,10 +5,16 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"syscall"
+	"time"
 
+	"github.com/omnirelay/leadership/internal/system/alarm"
 	"github.com/omnirelay/leadership/internal/system/clock"
 )
+
+// look is the longest time between two readings of the clock, where no timer counts the time that the machine is suspended.
+const look = 100 * time.Millisecond
 
 // withstand keeps a helper alive when a signal is sent to all processes of a service, as systemd does. The signals
 // are caught rather than ignored, because CMD would inherit an ignored signal.
@@ -99,8 +105,9 @@ func (h *helper) attend(cmd *os.Process, wait func(changed func(change)), renewe
 		h.schedule = o.Schedule
 		return renewed() == nil
 	}
-	wake := newWaker()
-	defer wake.Close()
+	due := make(chan struct{}, 1)
+	waker := alarm.NewWaker(due, look)
+	defer waker.Close()
 	for told := false; ; {
 		for range len(h.orders) { // renewals that have arrived count before the deadline does
 			if !follow(<-h.orders) {
@@ -125,6 +132,7 @@ func (h *helper) attend(cmd *os.Process, wait func(changed func(change)), renewe
 			}
 			paused.reported = true
 		}
+		waker.At(min(next, paused.due()))
 		select {
 		case c, more := <-changes:
 			if !more {
@@ -139,7 +147,8 @@ func (h *helper) attend(cmd *os.Process, wait func(changed func(change)), renewe
 			if !more || !follow(o) {
 				return
 			}
-		case <-wake.at(min(next, paused.due())):
+		case <-due:
+			runtime.Gosched() // after a pause, orders may be waiting in the pipe
 		}
 	}
 }

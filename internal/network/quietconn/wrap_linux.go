@@ -24,45 +24,67 @@ func Wrap(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	return &conn{Conn: c, raw: raw}
+	return &conn{Conn: c, quiet: stream{raw, func(op string, cause error) error {
+		if raw, ok := errors.AsType[*net.OpError](cause); ok {
+			cause = raw.Err
+		}
+		if errno, ok := errors.AsType[syscall.Errno](cause); ok {
+			cause = os.NewSyscallError(op, errno)
+		}
+		return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: cause}
+	}}}
 }
+
+// WakeMonitor wakes the monitor thread, as a read of package net does. While that thread sleeps, which it does until the next
+// timer is due, no goroutine is preempted.
+func WakeMonitor() { _, _, _ = syscall.Syscall(syscall.SYS_GETPID, 0, 0, 0) }
 
 type conn struct {
 	net.Conn
-	raw syscall.RawConn
+	quiet stream
 }
 
 func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return c.Conn.Read(p)
 	}
+	return c.quiet.Read(p)
+}
+
+func (c *conn) Write(p []byte) (int, error) { return c.quiet.Write(p) }
+
+// stream reads and writes a descriptor that never blocks.
+type stream struct {
+	raw      syscall.RawConn
+	describe func(op string, cause error) error // returns the error that the standard library would return
+}
+
+func (s *stream) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
 	t := transfer{data: p}
-	err := c.raw.Read(t.read)
+	err := s.raw.Read(t.read)
 	if err == nil && t.errno == 0 && t.done == 0 {
 		return 0, io.EOF
 	}
-	return t.done, c.failure("read", err, t.errno)
+	return t.done, s.failure("read", err, t.errno)
 }
 
-func (c *conn) Write(p []byte) (int, error) {
+func (s *stream) Write(p []byte) (int, error) {
 	t := transfer{data: p}
-	err := c.raw.Write(t.write)
-	return t.done, c.failure("write", err, t.errno)
+	err := s.raw.Write(t.write)
+	return t.done, s.failure("write", err, t.errno)
 }
 
-// failure returns the error that package net would return, or nil.
-func (c *conn) failure(op string, wait error, errno syscall.Errno) error {
-	if wait == nil && errno == 0 {
-		return nil
+func (s *stream) failure(op string, wait error, errno syscall.Errno) error {
+	switch {
+	case wait != nil:
+		return s.describe(op, wait)
+	case errno != 0:
+		return s.describe(op, errno)
 	}
-	cause := os.NewSyscallError(op, errno)
-	if wait != nil {
-		cause = wait
-	}
-	if raw, ok := errors.AsType[*net.OpError](wait); ok {
-		cause = raw.Err
-	}
-	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: cause}
+	return nil
 }
 
 // transfer is one call of Read or Write. Its methods read and write return false to wait for the socket.

@@ -32,10 +32,6 @@ func New(ring func()) Alarm {
 	return newPortable(ring)
 }
 
-// SinceBoot returns a kernel timer that also counts the time for which the machine is suspended, or nil if there is none. Its Set
-// takes a reading of CLOCK_BOOTTIME instead of a delay. ring must not block.
-func SinceBoot(ring func()) Alarm { return sinceBoot(ring) }
-
 func newPortable(ring func()) Alarm { return portable{time.AfterFunc(math.MaxInt64, ring)} }
 
 type portable struct{ timer *time.Timer }

@@ -16,6 +16,8 @@ func newKernel(ring func()) Alarm {
 	return newPortable(ring)
 }
 
+// sinceBoot returns a kernel timer that also counts the time for which the machine is suspended, or nil if there is none. Its Set
+// takes a reading of CLOCK_BOOTTIME instead of a delay.
 func sinceBoot(ring func()) Alarm { return onClock(unix.CLOCK_BOOTTIME, unix.TFD_TIMER_ABSTIME, ring) }
 
 // onClock returns nil if the kernel refuses the timer.

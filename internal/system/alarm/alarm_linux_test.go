@@ -49,7 +49,7 @@ func TestSinceBootRingsAtATimeOfTheClockThatCountsSuspensions(t *testing.T) {
 		return time.Duration(now.Nano())
 	}
 	rings := make(chan time.Duration, 1)
-	a := SinceBoot(func() { rings <- boottime() })
+	a := sinceBoot(func() { rings <- boottime() })
 	defer a.Close()
 	a.Set(boottime() + time.Hour)
 	info, err := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", a.(*kernel).fd))
