@@ -31,6 +31,9 @@ const self = "/proc/self/exe"
 
 func executable() (string, error) { return self, nil }
 
+// unblock has Go's poller wait for a pipe, which is cheaper than a blocked thread. If it fails, the pipe still works.
+func unblock(fd uintptr) { _ = unix.SetNonblock(int(fd), true) }
+
 // firstAttributes give the fuse a session of its own, and a process group that it shares with init only.
 func (s *Site) firstAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: s.endSignal()}
@@ -169,7 +172,8 @@ func (t timer) set(at int64) error {
 	at = max(at, 1) // 0 would disarm it
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(at), Interval: unix.NsecToTimespec(int64(look))}
 	const absolute = 1 // TIMER_ABSTIME
-	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), absolute, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	// The call never blocks, and announcing it would wake Go's monitor thread.
+	_, _, errno := unix.RawSyscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), absolute, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 	if errno != 0 {
 		return fmt.Errorf("timer_settime: %w", errno)
 	}

@@ -4,14 +4,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
 	"strconv"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/omnirelay/leadership/internal/member/witness"
+	"github.com/omnirelay/leadership/internal/network/quietconn"
 )
 
 // order goes down a pipe from each process to the helper that it started. The first one starts CMD.
@@ -46,7 +49,7 @@ type report struct {
 }
 
 // receive reads a pipe. Both channels are closed when all writers are gone.
-func receive[T any](pipe *os.File) (messages <-chan T, ended <-chan struct{}) {
+func receive[T any](pipe io.ReadCloser) (messages <-chan T, ended <-chan struct{}) {
 	all, done := make(chan T, 64), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -139,8 +142,9 @@ func (k *child) launch(name string, attributes *syscall.SysProcAttr, c Command, 
 	k.send(first)
 	go func() {
 		defer orders.Close()
+		pipe := quietconn.Pipe(orders)
 		for o := range k.orders {
-			_ = json.NewEncoder(orders).Encode(o) // its parent notices a helper that is gone
+			_ = json.NewEncoder(pipe).Encode(o) // its parent notices a helper that is gone
 		}
 	}()
 	return nil
@@ -178,11 +182,13 @@ func Enter() {
 		return
 	}
 	runtime.LockOSThread() // children die with the thread that started them: this one lasts
-	down, up := inherited(1), inherited(2)
+	down, up := inherited(1, unblock), inherited(2)
 	if down == nil || up == nil {
 		refuseDirectRun()
 	}
-	orders, _ := receive[order](down)
+	// With one thread, passing an order between goroutines wakes no other. The start of CMD is quicker with all.
+	time.AfterFunc(time.Second, func() { runtime.GOMAXPROCS(1) })
+	orders, _ := receive[order](quietconn.Pipe(down))
 	h := &helper{command: os.Args[3:], orders: orders, up: up}
 	if first, more := <-h.orders; more {
 		h.site, h.pids, h.pause, h.schedule = first.Site, first.PIDs, first.Pause, first.Schedule
@@ -203,7 +209,7 @@ func refuseDirectRun() {
 }
 
 // inherited is the pipe that an argument of a helper names; nil: it names none. CMD does not get it.
-func inherited(argument int) *os.File {
+func inherited(argument int, prepare ...func(fd uintptr)) *os.File {
 	if len(os.Args) < 4 {
 		return nil
 	}
@@ -212,6 +218,9 @@ func inherited(argument int) *os.File {
 		return nil
 	}
 	closeOnExec(uintptr(number))
+	for _, f := range prepare {
+		f(uintptr(number))
+	}
 	return os.NewFile(uintptr(number), "pipe")
 }
 

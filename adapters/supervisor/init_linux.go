@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -90,21 +91,27 @@ func (h *helper) initSubreaper() error {
 func (h *helper) run(cmd *os.Process, renewed func() error) {
 	defer cmd.Kill()
 	hasten()
-	h.attend(cmd, func(changed func(change)) {
-		for pid := cmd.Pid; ; {
-			var status syscall.WaitStatus
-			switch reaped, err := syscall.Wait4(-1, &status, unix.WUNTRACED|unix.WCONTINUED, nil); {
-			case errors.Is(err, unix.ECHILD):
-				return
-			case err == nil && reaped == pid:
-				c := changeOf(status)
-				if c.state == exited {
-					pid = 0 // an orphan may get the same id later
-				}
-				changed(c)
+	// This goroutine is locked to its thread, which would have to be woken for each order in addition to the one that reads it.
+	var attending sync.WaitGroup
+	attending.Go(func() { h.attend(cmd, func(changed func(change)) { reapAll(cmd.Pid, changed) }, renewed) })
+	attending.Wait()
+}
+
+// reapAll reports each change of CMD, and returns when this process has no child left.
+func reapAll(pid int, changed func(change)) {
+	for {
+		var status syscall.WaitStatus
+		switch reaped, err := syscall.Wait4(-1, &status, unix.WUNTRACED|unix.WCONTINUED, nil); {
+		case errors.Is(err, unix.ECHILD):
+			return
+		case err == nil && reaped == pid:
+			c := changeOf(status)
+			if c.state == exited {
+				pid = 0 // an orphan may get the same id later
 			}
+			changed(c)
 		}
-	}, renewed)
+	}
 }
 
 // mountProc is done by PID 1 of a new PID and mount namespace: /proc is to show what

@@ -40,6 +40,9 @@ func (*Site) finish()        {}
 // awaitHandlers cannot ask the kernel for signals that are on their way.
 func awaitHandlers() {}
 
+// unblock leaves the pipe of the orders as it is, because the keeper polls the clock anyway.
+func unblock(uintptr) {}
+
 func executable() (string, error) { return os.Executable() }
 
 // keep is the body of the keeper.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -17,6 +18,10 @@ func postponeCollection() {
 		time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
 	}
 }
+
+// useOneThreadSoon is for a process that only renews a lease after its first second. With one thread, passing a message between
+// goroutines wakes no other.
+func useOneThreadSoon() { time.AfterFunc(time.Second, func() { runtime.GOMAXPROCS(1) }) }
 
 // commandFor returns the root command. For omnirelay run, which schedulers start all the time, it builds no others.
 func commandFor(args []string) *cobra.Command {
