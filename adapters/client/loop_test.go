@@ -22,22 +22,57 @@ func (c *countingClock) Now() core.Time {
 	return c.Source.Now()
 }
 
+func idleLeader(t *testing.T, change func(*Options)) *Client {
+	c := newClient(t, "a", []*node{newRegistry(t, "job").serve()}, change)
+	go func() {
+		_ = c.Run(t.Context(), []Scope{{ID: "job"}}, func(ctx context.Context, _ Token) error { <-ctx.Done(); return nil })
+	}()
+	time.Sleep(5 * c.ttl()) // virtual time
+	synctest.Wait()
+	return c
+}
+
+// In a busy program the kernel's timer is late, and so are the answers.
+func TestTheGoTimerRingsInTimeForARenewalAndPunctuallyForAllElse(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		c := idleLeader(t, func(o *Options) { o.TTL = 2 * time.Second })
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		s, now := c.session, c.clock.Now()
+		planned, alignAt := s.planned, s.alignAt
+		defer func() { s.planned, s.alignAt = planned, alignAt }()
+		end := core.Time(s.own.until.Load())
+		for _, step := range []struct {
+			renews              bool
+			left, slowest, want time.Duration // left: from the planned turn until the contexts end
+		}{
+			{true, time.Second, 0, time.Second},
+			{true, time.Second, 100 * ms, 800 * ms},
+			{true, time.Second, 600 * ms, 0},
+			{true, -time.Second, 0, 0},
+			{false, time.Second, 0, 0},
+		} {
+			if s.planned, s.alignAt = end.Add(-step.left), core.Never; step.renews {
+				s.alignAt = s.planned
+			}
+			s.uplink.(*uplink).slowest.Store(int64(step.slowest))
+			if got := s.spare(now); got != step.want {
+				t.Errorf("%+v: the loop may oversleep by %v", step, got)
+			}
+		}
+	})
+}
+
 // Each goroutine that works on the member reads the clock first.
 func TestAnAcknowledgementDoesNotWakeTheLoop(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const ttl = time.Second // renewals are more frequent than turnEvery
 		counter := &countingClock{}
-		c := newClient(t, "a", []*node{newRegistry(t, "job").serve()}, func(o *Options) {
-			counter.Source, o.Clock, o.TTL = o.Clock, counter, ttl
-		})
-		go func() {
-			_ = c.Run(t.Context(), []Scope{{ID: "job"}}, func(ctx context.Context, _ Token) error { <-ctx.Done(); return nil })
-		}()
-		time.Sleep(5 * ttl) // virtual time
-		synctest.Wait()
+		c := idleLeader(t, func(o *Options) { counter.Source, o.Clock, o.TTL = o.Clock, counter, ttl })
 		before := c.Stats().Renewals
 		counter.readings.Store(0)
-		time.Sleep(4 * ttl)
+		time.Sleep(4 * ttl) // virtual time
 		synctest.Wait()
 		if readings, renewals := counter.readings.Load(), c.Stats().Renewals-before; renewals != 20 || readings != 2*renewals {
 			t.Errorf("%d readings of the clock for %d renewals, want two for each of 20", readings, renewals)

@@ -42,6 +42,7 @@ type carrier interface {
 	delivers(core.Time, core.MemberMessage) bool
 	send(core.Time, core.MemberMessage)
 	watch(now core.Time) (next core.Time)
+	slowestAnswer() time.Duration
 	noteLostSession()
 }
 

@@ -28,8 +28,6 @@ const (
 	resignationPoll = 5 * time.Millisecond
 	// turnEvery bounds how late a client notices that the machine was suspended, where no timer counts that time.
 	turnEvery = 250 * time.Millisecond
-	// timerSlack is how far a Go timer may fall behind the lease clock before the client is woken without it.
-	timerSlack = 10 * time.Millisecond
 	// longestSleep is how long a client sleeps if nothing is due.
 	longestSleep = time.Hour
 	// learnEvery is how often a client asks which nodes there are.
@@ -56,11 +54,13 @@ func (o *Options) deadAfter() time.Duration {
 	return max(transport.DefaultDeadAfter, o.attachWithin()/4)
 }
 
+func (u *uplink) slowestAnswer() time.Duration { return time.Duration(u.slowest.Load()) }
+
 // patience is how long a node may take to answer before another is called: TTL/5, at most 1 s, and
 // more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
 // do, and one more connection costs them more than many answers.
 func (u *uplink) patience() time.Duration {
-	slowest := time.Duration(u.slowest.Load())
+	slowest := u.slowestAnswer()
 	if u.ttl() < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
 		return min(max(u.ttl()/5, slowest*3/2), u.ttl()*2/5)
 	}

@@ -45,7 +45,7 @@ func TestAQueuedMemberSleepsUntilSomethingChanges(t *testing.T) {
 				_ = c.Run(ctx, []Scope{{ID: "job"}}, func(ctx context.Context, _ Token) error { led.Store(true); <-ctx.Done(); return nil })
 			}()
 			poll.Within(t, within, "an explanation", func() bool { return len(c.Waiting()) == 1 })
-			if sleep := c.session.turn(turnEvery); sleep < time.Minute {
+			if sleep, _ := c.session.turn(turnEvery); sleep < time.Minute {
 				t.Errorf("the loop sleeps for only %v", sleep)
 			}
 			switch change {
