@@ -79,3 +79,30 @@ func TestAnAcknowledgementDoesNotWakeTheLoop(t *testing.T) {
 		}
 	})
 }
+
+// The writer of a link may be missing or blocked.
+func TestEachRingIsFollowedByOneTurn(t *testing.T) {
+	for name, free := range map[string]bool{"a writer is free": true, "no writer is free": false} {
+		virtual.Run(t, name, func(t *testing.T) {
+			counter := &countingClock{}
+			c := idleLeader(t, func(o *Options) { counter.Source, o.Clock = o.Clock, counter })
+			if !free {
+				c.mu.Lock()
+				c.session.uplink = busyWriter{c.session.uplink}
+				c.mu.Unlock()
+			}
+			counter.readings.Store(0)
+			c.session.ring()
+			if synctest.Wait(); counter.readings.Load() != 1 {
+				t.Errorf("%d turns", counter.readings.Load())
+			}
+			if taken := c.session.uplink.offerTurn(); taken != free {
+				t.Errorf("a writer has taken the turn: %t", taken)
+			}
+		})
+	}
+}
+
+type busyWriter struct{ carrier }
+
+func (busyWriter) offerTurn() bool { return false }

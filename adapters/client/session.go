@@ -27,9 +27,9 @@ type session struct {
 	closed   chan struct{} // holds a token when the session is closed
 
 	// Guarded by mu.
+	schedule
 	started       bool
 	opening       string    // the id of the request to open a session, while it is unanswered
-	planned       core.Time // when the loop expects something to be due
 	alignAt       core.Time // when to send the next keepalive early
 	firstRevision uint64    // of the first welcome
 	warnedOfTTL   bool
@@ -42,6 +42,7 @@ type carrier interface {
 	delivers(core.Time, core.MemberMessage) bool
 	send(core.Time, core.MemberMessage)
 	watch(now core.Time) (next core.Time)
+	offerTurn() (taken bool) // mu is not held
 	slowestAnswer() time.Duration
 	noteLostSession()
 }

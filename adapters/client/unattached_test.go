@@ -45,7 +45,10 @@ func TestAQueuedMemberSleepsUntilSomethingChanges(t *testing.T) {
 				_ = c.Run(ctx, []Scope{{ID: "job"}}, func(ctx context.Context, _ Token) error { led.Store(true); <-ctx.Done(); return nil })
 			}()
 			poll.Within(t, within, "an explanation", func() bool { return len(c.Waiting()) == 1 })
-			if sleep, _ := c.session.turn(turnEvery); sleep < time.Minute {
+			c.mu.Lock()
+			sleep := c.session.sleep(c.clock.Now(), turnEvery)
+			c.mu.Unlock()
+			if sleep < time.Minute {
 				t.Errorf("the loop sleeps for only %v", sleep)
 			}
 			switch change {

@@ -106,7 +106,12 @@ func (h *helper) attend(cmd *os.Process, wait func(changed func(change)), renewe
 		return renewed() == nil
 	}
 	due := make(chan struct{}, 1)
-	waker := alarm.NewWaker(due, look)
+	waker := alarm.NewWaker(func() {
+		select {
+		case due <- struct{}{}:
+		default:
+		}
+	}, look)
 	defer waker.Close()
 	for told := false; ; {
 		for range len(h.orders) { // renewals that have arrived count before the deadline does

@@ -9,22 +9,22 @@ import (
 	"github.com/omnirelay/leadership/internal/system/clock"
 )
 
-// Waker ends a wait at a time of [clock.Boottime], even if the machine is suspended meanwhile. Go's timers stand still then.
+// Waker calls a function at a time of [clock.Boottime], even if the machine is suspended meanwhile. Go's timers stand still then.
 //
 // All wakers of a process share one kernel timer. Where none counts suspensions, they share one poll of the clock. They do
 // not work in the virtual time of tests.
 type Waker struct {
 	queue *queue
-	wake  chan<- struct{}
+	ring  func()
 	at    int64 // never if it is not set
 	index int   // in queue.wakers
 }
 
 const never = math.MaxInt64
 
-// NewWaker returns a waker that is not set. At its time, it leaves a token in wake if there is room. If the clock has to be
-// polled, that happens at most poll after the machine has resumed.
-func NewWaker(wake chan<- struct{}, poll time.Duration) *Waker { return machine.join(wake, poll) }
+// NewWaker returns a waker that is not set. It calls ring at its time, or at most poll after a suspension if the clock has to
+// be polled. ring must not block or call a waker.
+func NewWaker(ring func(), poll time.Duration) *Waker { return machine.join(ring, poll) }
 
 // At replaces the time.
 func (w *Waker) At(boottime int64) {
@@ -58,7 +58,7 @@ type queue struct {
 
 var machine = &queue{now: clock.Boottime, sinceBoot: sinceBoot}
 
-func (q *queue) join(wake chan<- struct{}, poll time.Duration) *Waker {
+func (q *queue) join(ring func(), poll time.Duration) *Waker {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.wakers) == 0 {
@@ -66,7 +66,7 @@ func (q *queue) join(wake chan<- struct{}, poll time.Duration) *Waker {
 			q.alarm, q.poll = newPortable(q.ring), poll
 		}
 	}
-	w := &Waker{queue: q, wake: wake, at: never}
+	w := &Waker{queue: q, ring: ring, at: never}
 	heap.Push(&q.wakers, w)
 	if poll < q.poll {
 		q.poll = poll
@@ -92,10 +92,7 @@ func (q *queue) ring() {
 		return
 	}
 	for now := q.now(); q.wakers[0].at <= now; heap.Fix(&q.wakers, 0) {
-		select {
-		case q.wakers[0].wake <- struct{}{}:
-		default:
-		}
+		q.wakers[0].ring()
 		q.wakers[0].at = never
 	}
 	q.arm()

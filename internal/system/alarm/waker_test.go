@@ -53,6 +53,8 @@ func onMachines(t *testing.T, f func(t *testing.T, m *sleepyMachine, q *queue, p
 	}
 }
 
+func into(wake chan<- struct{}) func() { return func() { wake <- struct{}{} } }
+
 func pass(d time.Duration) {
 	time.Sleep(d) // virtual time
 	synctest.Wait()
@@ -63,7 +65,7 @@ func TestAWakerWakesAfterASuspensionAndPollsOnlyIfItMust(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *sleepyMachine, q *queue, polls bool) {
 		q.join(nil, poll/10).Close() // the queue must start afresh after its last waker has left
 		patient, wake := make(chan struct{}, 1), make(chan struct{}, 1)
-		first, second := q.join(patient, time.Minute), q.join(wake, poll)
+		first, second := q.join(into(patient), time.Minute), q.join(into(wake), poll)
 		defer first.Close()
 		defer second.Close()
 		first.At(int64(3 * time.Hour))
@@ -92,7 +94,7 @@ func TestEachWakerWakesOnceAtItsLatestTime(t *testing.T) {
 		}
 		join := func() *user {
 			wake := make(chan struct{}, 1)
-			return &user{q.join(wake, time.Hour), wake, never}
+			return &user{q.join(into(wake), time.Hour), wake, never}
 		}
 		rng, users := rand.New(rand.NewPCG(1, 2)), []*user{join(), join(), join(), join(), join(), join(), join()}
 		for range 1000 {
@@ -121,7 +123,7 @@ func TestEachWakerWakesOnceAtItsLatestTime(t *testing.T) {
 
 func TestTheMachinesWakerPollsOnlyOutsideLinux(t *testing.T) {
 	wake := make(chan struct{}, 1)
-	w := NewWaker(wake, time.Hour)
+	w := NewWaker(into(wake), time.Hour)
 	defer w.Close()
 	at := clock.Boottime() + int64(time.Millisecond)
 	w.At(at)
