@@ -134,8 +134,11 @@ func endedWell(p *logpb.Scope, last *logpb.Run, wallNs int64) bool {
 // IdleAt is like [Registry.Idle], but includes two more kinds of undeclared scopes, unless a session waits for them: a lock whose
 // holder died an hour or more before wallNs, a time in Unix nanoseconds, and a job whose success was recorded after its lease had ended.
 func (g *Registry) IdleAt(scope string, wallNs int64) bool {
+	if g.Idle(scope) {
+		return true
+	}
 	sc := g.m.Scopes[scope]
-	return g.Idle(scope) || sc != nil && g.m.Demand.Named[scope] == 0 &&
+	return sc != nil && g.m.Demand.Named[scope] == 0 &&
 		(longDeadLock(sc.Scope, wallNs) || endedWell(sc.Scope, g.m.Jobs.Get(scope).GetLastRun(), wallNs))
 }
 
