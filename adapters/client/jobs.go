@@ -21,6 +21,7 @@ type jobs struct {
 	// startSession starts the client's own session, and linkWitness entrusts all sessions to the witness. mu is held.
 	startSession, linkWitness func()
 	busy                      sync.WaitGroup // counts the sessions and the takes
+	batcher                   takeBatcher
 
 	// Guarded by mu.
 	calls    map[string]*jobCall   // by scope, the call whose turn it is
