@@ -106,3 +106,24 @@ func TestEachRingIsFollowedByOneTurn(t *testing.T) {
 type busyWriter struct{ carrier }
 
 func (busyWriter) offerTurn() bool { return false }
+
+func TestOnlyAClientWithTheMachinesClockInRealTimeStopsPolling(t *testing.T) {
+	check := func(t *testing.T, n *node, change func(*Options), polls bool) {
+		c := newClient(t, "a", []*node{n}, change)
+		next(t, "a call", stand(t, c, "job").begun)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if (c.session.waker == nil) != polls {
+			t.Errorf("it polls: %t", !polls)
+		}
+	}
+	virtual.Run(t, "virtual time", func(t *testing.T) {
+		check(t, newRegistry(t, "job").serve(), func(o *Options) { o.Clock, o.TTL = nil, time.Minute }, true)
+	})
+	t.Run("own clock", func(t *testing.T) {
+		check(t, newRegistry(t, "job").serveOnLoopback(), func(o *Options) { o.Dial, o.TTL = dialPlainly, time.Minute }, true)
+	})
+	t.Run("machine", func(t *testing.T) {
+		check(t, newRegistry(t, "job").serveOnLoopback(), func(o *Options) { o.Dial, o.Clock, o.TTL = dialPlainly, nil, time.Minute }, false)
+	})
+}

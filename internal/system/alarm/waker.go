@@ -11,8 +11,8 @@ import (
 
 // Waker calls a function at a time of [clock.Boottime], even if the machine is suspended meanwhile. Go's timers stand still then.
 //
-// All wakers of a process share one kernel timer. Where none counts suspensions, they share one poll of the clock. They do
-// not work in the virtual time of tests.
+// All wakers of a process share one kernel timer. Where none counts suspensions, they share one poll of the clock. They work
+// only [InRealTime].
 type Waker struct {
 	queue *queue
 	ring  func()
@@ -25,6 +25,12 @@ const never = math.MaxInt64
 // NewWaker returns a waker that is not set. It calls ring at its time, or at most poll after a suspension if the clock has to
 // be polled. ring must not block or call a waker.
 func NewWaker(ring func(), poll time.Duration) *Waker { return machine.join(ring, poll) }
+
+// InRealTime reports whether the caller runs outside the virtual time of [testing/synctest], which has no monotonic reading.
+func InRealTime() bool {
+	now := time.Now()
+	return now != now.Round(0) //nolint:revive,staticcheck // Equal would ignore that reading
+}
 
 // At replaces the time.
 func (w *Waker) At(boottime int64) {
