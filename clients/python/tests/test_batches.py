@@ -9,7 +9,7 @@ from unittest import mock
 
 import leadership
 from leadership import aio
-from leadership._batches import MAX_CLAIMS
+from leadership._batches import _MAX_PENDING, MAX_CLAIMS
 from leadership._loop import until as wait_in_loop
 from leadership._nodes import Nodes, Unavailable
 from leadership._options import Json
@@ -120,6 +120,23 @@ class TakesTest(BatchCase):
             self.assertEqual(self.sent("take"), [])
             self.assertEqual([await self.job(0), await self.job(1)], [RAN, RAN])
 
+        asyncio.run(main())
+
+    def test_requests_without_an_answer_do_not_hold_up_later_jobs(self) -> None:
+        async def main() -> None:
+            stuck, resumes = [], []
+            for first in range(0, 2 * _MAX_PENDING, 2):
+                held, resume = self.hold("batch")
+                async with self.at_once():
+                    stuck += [self.job(first), self.job(first + 1)]
+                await asyncio.to_thread(held.wait, PATIENCE)
+                resumes.append(resume)
+            self.assertEqual(await self.job(100), RAN)
+            for resume in resumes:
+                resume.set()
+            self.assertEqual(await asyncio.gather(*stuck), [RAN] * len(stuck))
+
+        self.finish.set()
         asyncio.run(main())
 
     def test_the_take_of_a_job_that_has_left_is_not_sent(self) -> None:

@@ -5,11 +5,14 @@ import os
 import pathlib
 import re
 import subprocess
+import time
 from typing import Unpack, cast
 from unittest import mock
 
 import leadership
+from leadership import _input_files
 from leadership._cluster import Cluster
+from leadership._input_files import current_content
 
 from .support import ClusterCase, needs_nodes
 
@@ -68,6 +71,26 @@ class SettingsTest(ClusterCase):
             for suffix in ".pem", "-key.pem":
                 rewrite(self.dir / f"own{suffix}", (self.tls / f"{name}{suffix}").read_text())
             self.assertEqual(self.runner(cert=self.dir / "own.pem", cert_key=self.dir / "own-key.pem").member, name)
+
+    def test_a_file_that_has_not_changed_for_long_is_read_once_until_it_does(self) -> None:
+        rewrite(path := self.dir / "file", "one")
+        later = mock.patch("time.time", return_value=time.time() + 3600)
+        with later, mock.patch.object(_input_files, "content_of", wraps=_input_files.content_of) as read:
+            self.assertEqual(({current_content(path).strip() for _ in range(3)}, read.call_count), ({b"one"}, 1))
+            before = path.stat().st_ctime_ns
+            while path.stat().st_ctime_ns == before:
+                rewrite(path, "two")
+            self.assertEqual(current_content(path).strip(), b"two")
+
+    def test_a_file_that_has_just_changed_is_read_again_although_its_times_are_the_same(self) -> None:
+        rewrite(path := self.dir / "file", "one")
+        with (
+            mock.patch("os.stat", return_value=(status := path.stat())),
+            mock.patch("time.time", return_value=status.st_ctime + 1),
+        ):
+            self.assertEqual(current_content(path).strip(), b"one")
+            rewrite(path, "two")
+            self.assertEqual(current_content(path).strip(), b"two")
 
     def test_a_link_that_is_swapped_as_in_kubernetes(self) -> None:
         (self.dir / "cluster.json").symlink_to("..data/cluster.json")

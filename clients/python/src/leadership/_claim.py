@@ -33,7 +33,7 @@ class Claim:
         """Ask for the scope. If the answer is run, the call has a slot."""
         pool, link, answer = self._pool, self.link, {}
         offer = pool.offers[self._call.scope] = Offer(self._call.scope, self._size, request.get("open", {}).get("requestId", ""))
-        command = Command(request)
+        command = Command(request, pool.new_id())
 
         def offer_sessions() -> None:  # for each attempt, so that no run begins under a lease that has lapsed meanwhile
             command.body["sessions"] = [offer.include(shared) for shared in pool.usable(0 if offer.sessions else self._size)]

@@ -17,7 +17,7 @@ from collections.abc import Hashable
 
 from . import _clock, _fork_gate, _tls
 from ._certificate import TRIAL_TIMEOUT, DatedConnection, Validity, validity_of
-from ._input_files import check_pem, content_of, first_certificate, read_token
+from ._input_files import check_pem, current_content, first_certificate, read_token
 from ._options import ClusterOptions, Json, Path
 from ._outage import Outage
 from ._overtime import Contact
@@ -136,7 +136,7 @@ class Cluster:
     def member(self) -> str:
         """Return the member that the credential names, or "" to let the nodes decide."""
         try:
-            name = _member_of_certificate(content_of(self._cert)) if self._cert else ""
+            name = _member_of_certificate(current_content(self._cert)) if self._cert else ""
         except (OSError, ValueError):
             self.prepare()  # its error names all files
             raise
@@ -208,9 +208,15 @@ def _read_file(given: Path | None) -> Json:
     path = os.path.abspath(given)
     if masked(str(given)) != str(given) and not os.path.exists(path):
         raise FileNotFoundError(f"the cluster file {masked(str(given)):.200} does not exist; pass a database URL as store=")
-    if os.path.isdir(path):
-        path = os.path.join(path, "cluster.json")
-    return _parse_file(path, content_of(path))
+    inside = os.path.join(path, "cluster.json")
+    try:
+        return _parse_file(inside, current_content(inside))
+    except NotADirectoryError:
+        pass
+    except OSError:
+        if os.path.isdir(path):
+            raise
+    return _parse_file(path, current_content(path))
 
 
 @functools.lru_cache(4)

@@ -25,20 +25,20 @@ def identify(scopes: list[Scope], options: Options, *, is_job: bool = False, hol
     ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL if isinstance(cluster, Store) else 5), 0.1, 3600)
     path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or cluster.witness or DEFAULT_SOCKET
     witness = witness_at(os.fspath(path))
-    labels = _labels(options, witness, holds_locks)
-    return Identity(cluster, ttl, witness, _open_request(scopes, options, cluster, labels, ttl))
+    host = socket.gethostname()
+    labels = _labels(options, host, witness, holds_locks)
+    return Identity(cluster, ttl, witness, _open_request(scopes, options, cluster, host, labels, ttl))
 
 
-def _labels(options: Options, witness: Witness, holds_locks: bool) -> dict[str, str]:
+def _labels(options: Options, host: str, witness: Witness, holds_locks: bool) -> dict[str, str]:
     """If there is no room for the witness's label, a crash ends the session only when its lease runs out."""
-    labels = dict(options.get("labels", {"host": socket.gethostname(), "pid": str(os.getpid())}))
+    labels = dict(options.get("labels", {"host": host, "pid": str(os.getpid())}))
     if holds_locks:
         labels["holds-locks"] = "true"
     return labels | witness.labels if len(labels) < _MAX_LABELS else labels
 
 
-def _open_request(scopes: list[Scope], options: Options, cluster: Route, labels: dict[str, str], ttl: float) -> Json:
-    host = socket.gethostname()
+def _open_request(scopes: list[Scope], options: Options, cluster: Route, host: str, labels: dict[str, str], ttl: float) -> Json:
     stands = [
         {"selector": {"id": s.id, "kind": s.kind, "namespace": s.namespace, "labels": dict(s.labels)}, "priority": s.priority}
         for s in scopes

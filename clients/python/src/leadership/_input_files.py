@@ -2,13 +2,17 @@
 
 import base64
 import encodings.utf_8_sig  # noqa: F401 - a fork during its first use would copy the lock of the import
+import functools
 import itertools
 import os
 import re
+import stat
+import time
 
 from ._options import Path
 
 _MAX_FILE = 4 << 20  # bytes
+_COARSEST_TIME = 2  # seconds; within one step of a file system's clock, a file can change and keep its times
 
 # A line that is meant to begin or end a PEM block, even if an editor has replaced its dashes or spaces.
 _BOUNDARY = re.compile(r"^[^#\n]*(?:[-\u2010-\u2015]{2} ?(?:BEGIN|END)\s[A-Z0-9]|\b(?:BEGIN|END).?CERTIFICATE).*", re.M)
@@ -19,12 +23,24 @@ _NOT_IN_TOKEN = re.compile(r"""[^!-~]|["']""")
 
 
 def content_of(path: Path) -> bytes:
-    """Every call reads its files again, so this makes few system calls."""
     with open(path, "rb", buffering=0) as file:
         content = b""
         while len(content) < _MAX_FILE and (part := file.read(1 << 14)):
             content += part
         return content
+
+
+def current_content(path: Path) -> bytes:
+    """Like content_of, for a file that every call needs. Each system call lets another thread in, so this usually makes one."""
+    now, status = time.time(), os.stat(path)
+    if not stat.S_ISREG(status.st_mode) or now - max(status.st_mtime, status.st_ctime) < _COARSEST_TIME:
+        return content_of(path)
+    return _content_at(os.fspath(path), (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
+
+
+@functools.lru_cache(8)
+def _content_at(path: str, version: tuple[int, ...]) -> bytes:
+    return content_of(path)
 
 
 def first_certificate(content: bytes) -> bytes:
