@@ -256,8 +256,8 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	}
 	r.completeMember(cmd, &o, cluster.Witness, note)
 	noteNoWitness(r.witness.Start(), note)
+	prepareToIdle()
 	c, err := client.New(o)
-	useOneThreadSoon()
 	if err == nil && c.MemberID() == "" && o.TokenFile == "" && isOwnCertificate(o.TLS) {
 		return nil, fmt.Errorf("the certificate in %s has no member id: pass --member-id if a grant allows one, or issue a member certificate with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
 	}

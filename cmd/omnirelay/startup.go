@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/internal/system/alarm"
 )
 
 // postponeCollection lets the heap grow to 16 MB during the first second, in which most starts end.
@@ -19,9 +20,12 @@ func postponeCollection() {
 	}
 }
 
-// useOneThreadSoon is for a process that only renews a lease after its first second. With one thread, passing a message between
+// prepareToIdle is for a process that only renews a lease after its first second. With one thread, passing a message between
 // goroutines wakes no other.
-func useOneThreadSoon() { time.AfterFunc(time.Second, func() { runtime.GOMAXPROCS(1) }) }
+func prepareToIdle() {
+	alarm.UseKernelTimers()
+	time.AfterFunc(time.Second, func() { runtime.GOMAXPROCS(1) })
+}
 
 // commandFor returns the root command. For omnirelay run, which schedulers start all the time, it builds no others.
 func commandFor(args []string) *cobra.Command {

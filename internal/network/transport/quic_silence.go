@@ -6,6 +6,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+
+	"github.com/omnirelay/leadership/internal/system/alarm"
 )
 
 // QUIC's idle timeout also counts the time in which this process did not run, so a node that was paused would drop all its
@@ -46,17 +48,22 @@ func closeWhenSilent(conn *quic.Conn, limit time.Duration, dead func(ticks int) 
 	defer silences.Unlock()
 	if silences.byLimit[limit] == nil {
 		silences.byLimit[limit] = map[*quic.Conn]*silence{}
-		planTick(limit)
+		startTicks(limit)
 	}
 	silences.byLimit[limit][conn] = &silence{dead: dead}
 }
 
-func planTick(limit time.Duration) {
-	time.AfterFunc(limit/silenceTicks, func() {
+// startTicks counts silence until no connection with the limit is left. silences is locked.
+func startTicks(limit time.Duration) {
+	var tick alarm.Alarm
+	tick = alarm.New(func() {
 		if countSilence(limit) {
-			planTick(limit)
+			tick.Set(limit / silenceTicks)
+		} else {
+			go tick.Close() // it waits for this function
 		}
 	})
+	tick.Set(limit / silenceTicks)
 }
 
 // countSilence reports whether any connection is left.

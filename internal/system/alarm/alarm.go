@@ -20,7 +20,7 @@ type Alarm interface {
 
 var useKernel atomic.Bool
 
-// UseKernelTimers makes [New] use kernel timers where there are any. Only a program's main function may decide that, because
+// UseKernelTimers makes [New] use kernel timers where there are any. Only a program, and no library, may decide that, because
 // they do not work in the virtual time of tests.
 func UseKernelTimers() { useKernel.Store(true) }
 
