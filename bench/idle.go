@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -19,8 +18,6 @@ const (
 	idleWindow = 12 * time.Second
 	// idleCommand names the line of omnirelay run and etcdctl lock.
 	idleCommand = "a command"
-	// etcdForNode is where README.md has npm install etcd's client.
-	etcdForNode = "../.tools/etcd3/node_modules/etcd3"
 )
 
 // idler is a process that leads one scope and does nothing else.
@@ -82,26 +79,17 @@ func (d *idleBench) startOurs(c *oursCluster, system, root, holder, omnirelay st
 
 func (d *idleBench) startEtcd(c *etcdCluster) {
 	const system = "etcd"
-	server, ttl, forNode := c.endpoints[0], fmt.Sprint(idleTTL), value(filepath.Abs(etcdForNode))
+	server, ttl := c.endpoints[0], fmt.Sprint(idleTTL)
 	d.holdIdle(c, system, value(os.Executable()))
-	if d.has("python3", "-c", "import etcd3") {
-		d.lead(system, "Python", "acts", "python3", "-B", "members/etcd_member.py", "python", ttl, server)
+	if python, found := d.etcdForPython(); found {
+		d.lead(system, "Python", "acts", python, "-B", "members/etcd_member.py", "python", ttl, server)
 	}
-	if d.has("node", "-e", "require(process.argv[1])", forNode) {
+	if forNode, found := d.etcdForNode(); found {
 		d.lead(system, "Node.js", "acts", "node", "members/etcd_member.cjs", "node", ttl, server, forNode)
 	}
-	if d.has("etcdctl", "version") {
+	if d.hasEtcdClient("etcdctl", "version") {
 		d.lead(system, idleCommand, "command/", "etcdctl", "--endpoints", server, "lock", "--ttl", fmt.Sprint(idleRunTTL), "command")
 	}
-}
-
-// has reports whether a command works, and notes in the report if it does not.
-func (d *idleBench) has(program string, args ...string) bool {
-	err := exec.Command(program, args...).Run()
-	if err != nil {
-		d.report.remark(d.report.row, "etcd's client is skipped for "+program+"; README.md says how to install it")
-	}
-	return err == nil
 }
 
 // holdIdle starts a build of this program as the member in Go.

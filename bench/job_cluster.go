@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,16 +42,24 @@ func (b *bench) defaultClient(p pass) *client.Client {
 // during the turns of the others, so a batch can include opening them.
 func packageJobs(b *bench) {
 	var callers []jobCaller
+	add := func(l language, suffix string, env ...string) {
+		run, stop := b.startJobCaller(l, env...)
+		b.cleanup, callers = append(b.cleanup, stop), append(callers, jobCaller{l.name + suffix, run})
+	}
 	start := func(s *system, root, suffix string) {
 		c := b.keep(s.crowded).(*oursCluster)
 		for _, l := range b.languagesIn(root) {
-			run, stop := b.startJobCaller(l, client.ClusterVariable+"="+b.clusterDirectory(c, l.scope, ""))
-			b.cleanup, callers = append(b.cleanup, stop), append(callers, jobCaller{l.name + suffix, run})
+			add(l, suffix, client.ClusterVariable+"="+b.clusterDirectory(c, l.scope, ""))
 		}
 	}
 	start(b.systems[0], "..", "")
 	if b.baseline != "" {
 		start(b.baselineSystem(), filepath.Join(b.baseline, "../.."), ", "+baseline)
+	}
+	if i := slices.IndexFunc(b.systems, func(s *system) bool { return s.name == "etcd" }); i >= 0 {
+		for _, l := range b.etcdLanguages(b.keep(b.systems[i].crowded).(*etcdCluster).endpoints[0]) {
+			add(l, ", etcd")
+		}
 	}
 	b.compareRates("jobs on three servers", 1, callers...)
 	b.compareRates("jobs on three servers", 100, callers...)
