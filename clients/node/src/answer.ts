@@ -1,13 +1,12 @@
-import type { IncomingHttpHeaders } from 'node:http'
 import { finished, type Readable } from 'node:stream'
+import type { Head } from './response.js'
 
 const maxAnswer = 4 << 20 // characters
 
 /** A response of a node or of the child process. */
-export interface Answer {
-  status: number
-  headers: IncomingHttpHeaders
-  body: Readable
+export interface Answer extends Head {
+  /** It is a string if all of it has arrived. */
+  body: Readable | string
 }
 
 // Iterating over the stream would be shorter, but takes more CPU time.
@@ -28,8 +27,8 @@ function readText(body: Readable, received?: () => void): Promise<string> {
   })
 }
 
-export async function readJson(response: Answer, received?: () => void): Promise<object> {
-  const text = await readText(response.body, received)
-  if (!text.trimStart().startsWith('{')) throw new Error(`the answer has status ${response.status} and is not JSON`)
+export async function readJson({ status, body }: Answer, received?: () => void): Promise<object> {
+  const text = typeof body === 'string' ? body : await readText(body, received)
+  if (!text.trimStart().startsWith('{')) throw new Error(`the answer has status ${status} and is not JSON`)
   return JSON.parse(text) as object
 }

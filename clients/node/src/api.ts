@@ -93,3 +93,19 @@ export interface TakeAnswer extends Permission, KeyAnswer {
   grant?: Grant
   obstacle?: Obstacle
 }
+
+export interface Refusal {
+  code: string
+  message: string
+  field?: string | undefined
+  /** Seconds, with or without their unit. */
+  retryAfter?: string | undefined
+}
+
+export type BatchCall = { take: object } | { resign: object }
+
+export interface BatchResult {
+  take?: TakeAnswer
+  resign?: { revision: number }
+  refusal?: Refusal
+}

@@ -36,7 +36,7 @@ export class Backoff {
   /** Notes a refusal, and reports whether to keep the connection. Now and then, another node is worth a handshake. */
   overloaded(retryAfter: string | undefined): boolean {
     if (++this.#overloads < this.addresses && !this.pooled) return false
-    this.#asked = Math.min(Math.max(Number(retryAfter) || 1, 1) * 1000, longestRetryAfter)
+    this.#asked = Math.min(Math.max(parseFloat(retryAfter ?? '') || 1, 1) * 1000, longestRetryAfter)
     return this.#overloads % (this.#round + 1) !== 0
   }
 

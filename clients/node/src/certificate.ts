@@ -1,6 +1,5 @@
-import { get } from 'node:https'
 import { NodeAgent } from './agent.js'
-import { readJson, type Answer } from './answer.js'
+import { readJson } from './answer.js'
 import { messageOf } from './errors.js'
 import type { Settings } from './settings.js'
 import { now } from './time.js'
@@ -39,13 +38,9 @@ class Trials {
   // It uses the current files, because a corrected certificate may have the same dates.
   // It makes a call, because a handshake ends before the node has checked the certificate.
   async #attempt(settings: Settings, url: URL): Promise<void> {
-    const bearer = await settings.bearer(), headers = bearer ? { Authorization: `Bearer ${bearer}` } : {}
-    const agent = new NodeAgent(settings.ttl, { secureContext: settings.credentials()?.context })
-    const answer = await new Promise<Answer>((resolve, reject) => {
-      get(new URL('/control/nodes', url), { agent, headers, signal: AbortSignal.timeout(trialTimeout) }, body => {
-        resolve({ status: body.statusCode ?? 0, headers: body.headers, body })
-      }).on('socket', socket => socket.unref()).on('error', reject)
-    })
+    const bearer = await settings.bearer(), agent = new NodeAgent(settings.ttl, url, settings.credentials()?.context)
+    agent.retire() // so that it keeps no connection
+    const answer = await agent.send({ path: '/control/nodes', background: true }, bearer, AbortSignal.timeout(trialTimeout))
     const { detail = '' }: { detail?: string } = await readJson(answer)
     if (answer.status !== 200) throw new Error(`status ${answer.status} ${detail}`)
   }
@@ -59,9 +54,9 @@ export class DatedAgent extends NodeAgent {
   #checkAt = Infinity
   #trials: Trials | undefined
 
-  constructor(private readonly settings: Settings, private readonly url: URL) {
+  constructor(private readonly settings: Settings, url: URL) {
     const { context, validity } = settings.credentials() ?? {}
-    super(settings.ttl, { keepAlive: true, noDelay: true, secureContext: context })
+    super(settings.ttl, url, context)
     if (!validity) return
     this.#end = validity.end
     this.#checkAt = validity.end - Math.min(longestNotice, (validity.end - validity.start) / 4) * (1.125 + Math.random() / 8)

@@ -90,7 +90,7 @@ export function ask(
     const stream = session.request(headers, { signal: controller.signal, endStream: body === undefined })
     stream.on('close', onAbort(signal, () => { controller.abort() }))
     stream.on('error', reject).on('close', () => { reject(new Error('the child process has ended')) })
-    stream.on('response', answer => { resolve({ status: answer[':status'] ?? 0, headers: answer, body: stream }) })
+    stream.on('response', answer => { resolve({ status: answer[':status'] ?? 0, header: name => answer[name]?.toString(), body: stream }) })
     if (body !== undefined) stream.end(body)
   })
 }

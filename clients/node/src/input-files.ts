@@ -9,7 +9,7 @@ const notAscii = /[\x80-\uffff]/
 
 /** Returns the text of a file in UTF-8, without its byte order mark. */
 export function readText(path: string): string {
-  const text = new TextDecoder().decode(readFileSync(path))
+  const text = readFileSync(path, 'utf8').replace(/^\uFEFF/, '')
   if (text.includes('\0')) throw new Error(`${path} contains a NUL byte: it is binary, or in UTF-16 or UTF-32; save it as UTF-8 text`)
   return text
 }

@@ -129,6 +129,10 @@ export class Settings {
     }
   }
 
+  get hasBearer(): boolean {
+    return Boolean(this.#options.bearer)
+  }
+
   async bearer(): Promise<string | undefined> {
     const { bearer } = this.#options
     return (typeof bearer === 'function' ? await bearer() : bearer)?.trim() // a token from a file may end with a newline

@@ -69,13 +69,16 @@ export function idle(ms: number, ...signals: (Signal | undefined)[]): Promise<vo
   return wait(ms, signals, false)
 }
 
-async function wait(ms: number, signals: (Signal | undefined)[], keepsAlive: boolean): Promise<void> {
-  if (signals.some(signal => signal?.aborted)) return
-  let cancels: (() => void)[] = []
-  await new Promise<void>(resolve => {
-    cancels = [after(ms, resolve, keepsAlive), ...signals.map(signal => onAbort(signal, resolve))]
+function wait(ms: number, signals: (Signal | undefined)[], keepsAlive: boolean): Promise<void> {
+  if (signals.some(signal => signal?.aborted)) return Promise.resolve()
+  return new Promise(resolve => {
+    const cancels = [after(ms, wake, keepsAlive)]
+    for (const signal of signals) cancels.push(onAbort(signal, wake))
+    function wake(): void {
+      for (const cancel of cancels) cancel()
+      resolve()
+    }
   })
-  for (const cancel of cancels) cancel()
 }
 
 /** Returns a signal that is aborted when a promise settles. The promise's rejection counts as handled. */

@@ -4,7 +4,7 @@ import type { Connection } from './connection.js'
 import { Refused } from './errors.js'
 import { Latch, type Signal } from './latch.js'
 import { leaderOf, type Leader } from './leaders.js'
-import { accepted, Nodes } from './nodes.js'
+import { Nodes, problemOf } from './nodes.js'
 import type { Settings } from './settings.js'
 import { TimedOut } from './silence.js'
 import { after, jitter, now, onAbort, sleep } from './time.js'
@@ -103,13 +103,14 @@ async function* messages(
   let cancel = after(within, abort)
   try {
     const answer = await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, latch)
-    const response = await accepted(answer, connection.settings)
-    const silence = 3 * (Number(response.headers['leadership-heartbeat-ms']) || defaultHeartbeat)
+    const { status, header, body } = answer
+    if (status !== 200) throw await problemOf(answer, connection.settings)
+    const silence = 3 * (Number(header('leadership-heartbeat-ms')) || defaultHeartbeat)
     let rest = ''
     opened()
     cancel()
     cancel = after(silence, abort)
-    for await (const part of response.body.setEncoding('utf8') as AsyncIterable<string>) {
+    for await (const part of typeof body === 'string' ? [body] : body.setEncoding('utf8') as AsyncIterable<string>) {
       cancel()
       const lines = (rest + part).split('\n')
       rest = lines.pop() ?? ''

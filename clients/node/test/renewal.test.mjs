@@ -10,6 +10,9 @@ const passes = scenario => async () => {
 export default function () {
   it('keeps a connection to the next node until a short lease ends', passes('spare'))
   it('needs one further connection for any number of slow keepalives', passes('slow'))
+  it('renews five times in a TTL, and has no other timer that wakes it', passes('idle'))
+  it('ends a session when its lease does, although nobody asks', passes('deadline'))
+  it('ends a session within one keepalive interval after a suspension', passes('suspended'))
   it('waits for an answer as long as it arrives', passes('arriving'))
   it('reads a whole snapshot although its caller is busy', passes('snapshot'))
   it('stays with a node that refuses a wait for views during a short lease', passes('unavailable'))

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, sign } from 'node:crypto'
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { readFileSync, writeFileSync } from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +7,8 @@ import { it } from 'node:test'
 import { Busy, Client, Guard, lead, leader, once, oncePer, run, watch } from '@omnirelay/leadership'
 import { api, candidates, cluster, proxy } from './cluster.mjs'
 import { deferred, needsNodes, temporary, ttl, until } from './support.mjs'
+
+const { Link } = await import(new URL('link.js', import.meta.resolve('@omnirelay/leadership')))
 
 const never = () => assert.fail('the work must not run')
 
@@ -30,9 +31,12 @@ function campaign(t, scopes, options, work = lease => lease.sleep(ttl)) {
 export default function () {
   it('does not wait for views on the socket of its keepalives', needsNodes, async t => {
     const route = await proxy(t), sockets = {}, { host } = new URL(route.options.endpoints[0])
-    const record = ({ request }) => { if (request.getHeader('host') === host) sockets[request.path.split('/').pop()] ??= request.socket }
-    subscribe('http.client.response.finish', record)
-    t.after(() => unsubscribe('http.client.response.finish', record))
+    const { send } = Link.prototype
+    t.mock.method(Link.prototype, 'send', async function (request, signal) {
+      const answer = await send.call(this, request, signal)
+      if (request.includes(`Host: ${host}\r`)) sockets[request.split(' ')[1].split('/').pop()] ??= this.socket
+      return answer
+    })
     campaign(t, 'apart', route.options)
     await until('an answer to the wait', () => sockets.await)
     assert.ok(sockets.keepalive && sockets.keepalive !== sockets.await)
@@ -197,6 +201,7 @@ export default function () {
     await campaign(t, 'cordon/zone', zoned).leads('cordon/zone')
     await api('zones/drain', { zone: 'drained' })
     await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone.\S+ is cordoned/ })
+    await api('scopes/declare', { onlyNew: true, scopes: [{ id: 'cordon/free' }] }) // on a slow machine, no call has campaigned
     await api('scopes/cordon', { scopes: ['cordon/free'] })
     await assert.rejects(lead('cordon/free', never, { ttl, wait: false }),
       { name: 'GaveUp', message: /has cordoned the scope/ })

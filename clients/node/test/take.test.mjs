@@ -8,10 +8,10 @@ import { deferred, direct, script, ttl, until } from './support.mjs'
 const { Nodes } = await import(new URL('nodes.js', import.meta.resolve('@omnirelay/leadership')))
 
 // By scope, what to do when its first run has begun, before the caller learns of it.
-const beforeTheAnswer = new Map(), { call } = Nodes.prototype
+const beforeTheAnswer = new Map(), { insist } = Nodes.prototype
 
-Nodes.prototype.call = async function (attempt) {
-  const answer = await call.call(this, attempt), scope = attempt.body?.scope, act = beforeTheAnswer.get(scope)
+Nodes.prototype.insist = async function (attempt, ...rest) {
+  const answer = await insist.call(this, attempt, ...rest), scope = attempt.body?.scope, act = beforeTheAnswer.get(scope)
   if (answer.attempts && beforeTheAnswer.delete(scope)) await act(answer, this)
   return answer
 }

@@ -2,14 +2,19 @@
 import assert from 'node:assert/strict'
 import { promises as dns } from 'node:dns'
 import { once } from 'node:events'
-import { get } from 'node:https'
+import { syncBuiltinESMExports } from 'node:module'
 import { connect, createServer, setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
+import tls from 'node:tls'
 import { Worker } from 'node:worker_threads'
 
 const { DatedAgent } = await import(new URL('certificate.js', import.meta.resolve('@omnirelay/leadership')))
 const [silent, otherSilent, working] = ['127.0.0.2', '127.0.0.3', '127.0.0.1']
 dns.lookup = name => Promise.resolve([name === 'node.test' ? silent : otherSilent, working].map(address => ({ address, family: 4 })))
+
+const sockets = [], { connect: connectTls } = tls
+tls.connect = options => sockets[sockets.length] = connectTls(options)
+syncBuiltinESMExports()
 
 const server = createServer().listen(0, working)
 await once(server, 'listening')
@@ -34,7 +39,8 @@ await silence(otherSilent)
 // Starts a connection, and counts the addresses that it tries within the shortest timeout of a request.
 async function attempt(ttl, name = 'node.test') {
   const url = new URL(`https://${name}:${port}`)
-  const [socket] = await once(get(url, { agent: new DatedAgent({ ttl, credentials() {} }, url) }).on('error', () => {}), 'socket')
+  new DatedAgent({ ttl, credentials() {} }, url).send({ path: '/' }, undefined, new AbortController().signal).catch(() => {})
+  const socket = sockets.at(-1)
   const closed = new Promise(resolve => socket.once('close', () => resolve('nobody')))
   const reached = Promise.race([closed, new Promise(resolve => socket.once('connect', () => resolve(socket.remoteAddress)))])
   while (!socket.autoSelectFamilyAttemptedAddresses?.length) await turn()

@@ -12,9 +12,9 @@ const internal = name => import(new URL(`${name}.js`, import.meta.resolve('@omni
 const [{ Connection }, { lookupFor }, { Member }, { Nodes }, { Resignations }, { Session }] =
   await Promise.all(['connection', 'lookup', 'member', 'nodes', 'resignations', 'session'].map(internal))
 
-let time = 0
+let time = 0, suspended = 0
 performance.now = () => time
-os.uptime = () => 0
+os.uptime = () => suspended && (time + suspended) / 1000
 syncBuiltinESMExports()
 mock.timers.enable({ apis: ['setTimeout'] })
 
@@ -28,7 +28,7 @@ async function pass(ms) {
 const calls = [], last = verb => calls.findLast(call => call.path.endsWith(verb))
 Connection.prototype.send = function ({ path, body: request }, signal) {
   return new Promise(resolve => {
-    const answer = (body, status = 200) => resolve({ status, body: Readable.from([JSON.stringify(body)]) })
+    const answer = (body, status = 200) => resolve({ status, header() {}, body: Readable.from([JSON.stringify(body)]) })
     calls.push({ path, request: { ...request }, via: this, answer, resolve, signal })
   })
 }
@@ -83,6 +83,39 @@ const scenarios = {
     for (const spare of others) assert.ok(spare.left.aborted)
   },
 
+  async idle() {
+    const { session } = await open(), { setTimeout } = globalThis
+    let wakes = 0
+    globalThis.setTimeout = (expired, ms) => setTimeout(() => ++wakes && expired(), ms)
+    calls.length = 0
+    while (time < 195) { // before it connects to the next node
+      last('keepalive')?.answer({ lease: '0.18s' })
+      await pass(1)
+    }
+    assert.deepEqual([calls.length, wakes, session.valid()], [4, 3, true]) // the first timer is older than the count
+  },
+
+  // The last interval of 40 ms is left for the work to stop.
+  async deadline() {
+    for (const [lease, then] of [[180, 'silence'], [180, 'refusals'], [65, 'silence'], [105, 'silence']]) {
+      const settings = settingsFor([1, 2, 3]), began = time
+      const session = new Session(settings, new Nodes(settings), { session: 1, revision: 1, ...pace }, () => {})
+      last('keepalive').answer({ lease: `${lease / 1000}s` })
+      while (!session.ended.aborted && time < began + 200) {
+        await pass(1)
+        if (then === 'refusals') last('keepalive').answer({ code: 'unavailable' }, 503)
+      }
+      assert.equal(time - began, lease - 40, `a lease of ${lease} ms, and then ${then}`)
+    }
+  },
+
+  async suspended() {
+    const { session } = await open()
+    suspended = 3_600_000
+    await pass(40)
+    assert.ok(session.ended.aborted)
+  },
+
   async arriving() {
     const body = new PassThrough()
     void new Nodes(settingsFor([1])).call({ path: 'list', timeout: 100 })
@@ -100,7 +133,7 @@ const scenarios = {
     const { events } = await internal('watch'), first = events(settingsFor([1]), '').next()
     const kinds = [...Array(100).fill('SNAPSHOT'), 'OBSERVED']
     const body = new Readable({ objectMode: true, read() { this.push(kinds.length ? `data: {"kind": "${kinds.shift()}"}\n\n` : null) } })
-    last('leadership').resolve({ status: 200, headers: {}, body })
+    last('leadership').resolve({ status: 200, header() {}, body })
     assert.equal((await first).value.kind, 'SNAPSHOT')
     assert.equal(kinds.length, 0)
   },
