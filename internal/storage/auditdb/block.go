@@ -31,9 +31,9 @@ const (
 	// The first byte of a body tells blocks from summaries when the tree above them is lost.
 	blockTag   = 'B'
 	summaryTag = 'S'
-	// allKeysTag ends a summary that also lists prefixes of scopes, and processes. Releases up to 1.0 list neither, and
-	// ignore a byte after the last key.
-	allKeysTag = 'K'
+	// allKeysTag ends a summary that also lists prefixes of scopes, processes and results of runs. Releases up to 1.0 list none of them,
+	// and ignore a byte after the last key. A further kind of key needs another tag.
+	allKeysTag = 'R'
 )
 
 var (
@@ -75,7 +75,7 @@ type block struct {
 
 // mayMatch reports whether the block has to be read for a query with these keys.
 func (s summary) mayMatch(keys *auditquery.Keys) bool {
-	if len(s.terms)%4 == 0 {
+	if len(s.terms)%4 == 0 || s.terms[len(s.terms)-1] != allKeysTag {
 		return keys.MayMatchExactly(s.has)
 	}
 	return keys.MayMatch(s.has)

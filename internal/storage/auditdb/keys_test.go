@@ -41,3 +41,17 @@ func TestSummariesSkipBlocksForPatternsAndProcesses(t *testing.T) {
 		}
 	}
 }
+
+func TestSummariesSkipBlocksWithoutTheResultOfARun(t *testing.T) {
+	failed := &core.Record{Seq: 1, Kind: uint32(core.EventSteppedDown), Scope: "job", Subject: "result=failed"}
+	run, other := encodeBlocks([]*core.Record{failed})[0].summary, encodeBlocks([]*core.Record{{Seq: 1, Scope: "job"}})[0].summary
+	otherTag := summary{terms: append(summaryOfRelease1(failed).terms, allKeysTag+1)}
+	for _, results := range [][]string{{core.RunFailed}, {core.RunSucceeded}, {core.RunSucceeded, core.RunFailed}} {
+		q := auditquery.Query{RunResults: results}
+		if keys := q.Keys(); run.mayMatch(&keys) != slices.Contains(results, core.RunFailed) || other.mayMatch(&keys) {
+			t.Errorf("%q reads a block with a failed run: %t, and one without runs: %t", results, run.mayMatch(&keys), other.mayMatch(&keys))
+		} else if !summaryOfRelease1(failed).mayMatch(&keys) || !otherTag.mayMatch(&keys) {
+			t.Errorf("%q skips a block whose summary may list no results", results)
+		}
+	}
+}

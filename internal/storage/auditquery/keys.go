@@ -16,6 +16,7 @@ const (
 	scopeField uint32 = iota
 	memberField
 	correlationField
+	resultField
 )
 
 // indexedPrefixes is how many leading segments of a scope id get a key. A longer pattern uses the last of those keys.
@@ -26,7 +27,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // extend returns the key of a longer text.
 func extend(key uint32, text string) uint32 { return crc32.Update(key, castagnoli, []byte(text)) }
 
-// AppendKeys appends the keys of a record's scope and its prefixes, member, process and correlation id.
+// AppendKeys appends the keys of a record's scope and its prefixes, member, process, correlation id and result of a run.
 func AppendKeys(to []uint32, r *core.Record) []uint32 {
 	if r.Scope != "" {
 		to = append(appendPrefixKeys(to, r.Scope), extend(scopeField, r.Scope))
@@ -41,6 +42,9 @@ func AppendKeys(to []uint32, r *core.Record) []uint32 {
 	}
 	if r.CorrelationId != "" {
 		to = append(to, extend(correlationField, r.CorrelationId))
+	}
+	if result := core.DetailsOf(r).Run.Result; result != "" {
+		to = append(to, extend(resultField, result))
 	}
 	return to
 }
@@ -66,6 +70,7 @@ type Keys struct {
 	exact   []uint32 // it needs all of these
 	prefix  []uint32 // and of these
 	process []uint32 // and one of these, if there are any
+	results []uint32 // likewise
 }
 
 // Keys returns the keys of q.
@@ -84,17 +89,25 @@ func (q *Query) Keys() (k Keys) {
 	if q.CorrelationID != "" {
 		k.exact = append(k.exact, extend(correlationField, q.CorrelationID))
 	}
+	for _, result := range q.RunResults {
+		k.results = append(k.results, extend(resultField, result))
+	}
 	return k
 }
 
 // MayMatch reports whether a block has to be read. The function has says whether the block lists a key.
 func (k *Keys) MayMatch(has func(key uint32) bool) bool {
-	return k.MayMatchExactly(has) && hasAll(k.prefix, has) && (k.process == nil || slices.ContainsFunc(k.process, has))
+	return k.MayMatchExactly(has) && hasAll(k.prefix, has) && hasOne(k.process, has) && hasOne(k.results, has)
 }
 
-// MayMatchExactly is [Keys.MayMatch] for a block that lists no keys of prefixes and processes.
+// MayMatchExactly is [Keys.MayMatch] for a block that lists no keys of prefixes, processes and results.
 func (k *Keys) MayMatchExactly(has func(key uint32) bool) bool { return hasAll(k.exact, has) }
 
 func hasAll(keys []uint32, has func(key uint32) bool) bool {
 	return !slices.ContainsFunc(keys, func(key uint32) bool { return !has(key) })
+}
+
+// hasOne is true without keys.
+func hasOne(keys []uint32, has func(key uint32) bool) bool {
+	return keys == nil || slices.ContainsFunc(keys, has)
 }
