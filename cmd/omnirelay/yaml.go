@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -22,11 +24,45 @@ func yamlOf(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := bytes.NewBufferString("---\n") // another may follow
-	e := yaml.NewEncoder(b)
-	e.SetIndent(2)
-	err = errors.Join(e.Encode(document), e.Close())
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+	all := []byte("---\n") // another may follow
+	for part, continues := range yamlParts(document) {
+		var b bytes.Buffer
+		e := yaml.NewEncoder(&b)
+		e.SetIndent(2)
+		if err := errors.Join(e.Encode(part), e.Close()); err != nil {
+			return nil, err
+		}
+		if continues {
+			_, _ = b.ReadBytes('\n') // the list's name
+		}
+		all = append(all, b.Bytes()...)
+	}
+	return bytes.TrimSuffix(all, []byte("\n")), nil
+}
+
+// yamlParts splits a mapping into one for each field, and for each item of a list; it says which continue a list.
+// An encoder keeps all that it has written in a slice, which takes gigabytes for a long list.
+func yamlParts(document *yaml.Node) iter.Seq2[*yaml.Node, bool] {
+	return func(yield func(*yaml.Node, bool) bool) {
+		if document.Kind != yaml.MappingNode || len(document.Content) == 0 {
+			yield(document, false)
+			return
+		}
+		for field := range slices.Chunk(document.Content, 2) {
+			values := field[1:]
+			if list := field[1]; list.Kind == yaml.SequenceNode && len(list.Content) > 0 {
+				values = nil
+				for item := range slices.Chunk(list.Content, 1) {
+					values = append(values, &yaml.Node{Kind: yaml.SequenceNode, Content: item})
+				}
+			}
+			for i, value := range values {
+				if !yield(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{field[0], value}}, i > 0) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // ambiguous matches the texts that some parsers, especially those of YAML 1.1, read as a boolean, a number or a time.

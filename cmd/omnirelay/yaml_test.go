@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"reflect"
 	"strings"
 	"testing"
 	"unicode"
@@ -52,6 +54,16 @@ func TestYAMLQuotesWhatOtherParsersReadAsNumbersOrTimes(t *testing.T) {
 	for _, text := range []string{"0xFFFFFFFFFFFFFFFFFFFF", "1.0e+999", "0b_", "2001-12-14 21:59:43.10 -5", "2026-13-45"} {
 		if got, err := yamlOf([]byte(`"` + text + `"`)); err != nil || string(got) != "---\n\""+text+`"` {
 			t.Errorf("got %q, %v", got, err)
+		}
+	}
+}
+
+func TestYAMLOfAListIsOneDocument(t *testing.T) {
+	for _, text := range []string{`{"a":[{"b":"x\n\n"},{"b":"y\n"},{"c":[1,2]}],"empty":[],"d":"z\n\n","e":["\n",{}],"f":{"g":true}}`, `{}`} {
+		var got, want any
+		out, err := yamlOf([]byte(text))
+		if err := errors.Join(err, yaml.Unmarshal(out, &got), yaml.Unmarshal([]byte(text), &want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s became %q, %v", text, out, err)
 		}
 	}
 }
