@@ -116,12 +116,14 @@ func (p place) extendedBy(r *store.Reply) (place, bool) {
 func (l *Log) take(r *store.Reply) error {
 	if r.First != l.first {
 		l.first, l.logBytes = r.First, 0
+		l.snapshotRecord, _ = l.env.Registry.History().Head()
 	}
 	if s := r.Snapshot; s != nil {
 		g, err := registry.ReadSnapshot(s.Data, l.env.Config.MaxVersion)
 		if err != nil {
 			return fmt.Errorf("the snapshot at entry %d of the store: %w", s.Index, err)
 		}
+		l.snapshotRecord, _ = g.History().Head()
 		l.recoverFrom(g)
 		l.recovery.passed(s.Index, s.Chain)
 	}

@@ -71,6 +71,7 @@ type Log struct {
 	authorTidiesUntil core.Time // until then, that is left to the copy whose entry this one has seen arrive
 	logBytes          int       // of the entries fetched since the store last dropped any
 	first             uint64    // the oldest entry that the store keeps
+	snapshotRecord    uint64    // the newest audit record when this copy last wrote, loaded or noticed a snapshot
 	checkpoints       uint64
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -127,7 +128,13 @@ func (l *Log) outdated(h store.Cell) bool {
 func (l *Log) keptEntries() uint64 { return l.env.Config.SnapshotEntries / 2 }
 
 func (l *Log) wantsCheckpoint() bool {
-	return l.steward && (l.end.index >= l.first+l.env.Config.SnapshotEntries+l.keptEntries() || l.logBytes > maxLogBytes)
+	return l.steward && (l.end.index >= l.first+l.env.Config.SnapshotEntries+l.keptEntries() || l.logBytes > maxLogBytes || l.slowReplay())
+}
+
+// slowReplay reports whether the entries since the last snapshot would take a starting copy long to apply.
+func (l *Log) slowReplay() bool {
+	record, _ := l.env.Registry.History().Head()
+	return record > l.snapshotRecord+log.MaxReplayRecords
 }
 
 func (l *Log) checkpointCall() *store.Checkpoint {
@@ -145,8 +152,9 @@ func (l *Log) checkpointCall() *store.Checkpoint {
 		Data: func() ([]byte, error) { return registry.EncodeSnapshot(state) },
 	}
 	if l.logBytes <= maxLogBytes {
-		c.TrimTo -= l.keptEntries()
+		c.TrimTo = max(c.TrimTo, l.keptEntries()+1) - l.keptEntries() // a starting copy gets the snapshot only if the first entry is gone
 	}
+	l.snapshotRecord, _ = l.env.Registry.History().Head()
 	return c
 }
 
