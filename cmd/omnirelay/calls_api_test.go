@@ -108,7 +108,7 @@ func readCalls() []call {
 		fixed("ListProcesses", &pb.ListProcessesRequest{Scope: "shard/" + firstSet + "/*"}).as("of one set"),
 		fixed("ListSessions", &pb.ListSessionsRequest{}),
 		fixed("ListZones", &pb.ListZonesRequest{}),
-		fixed("ListLeaders", &pb.ListLeadersRequest{}),
+		fixed("ListLeaders", &pb.ListLeadersRequest{}).of("members"),
 		fixed("ListScopes", &pb.ListScopesRequest{}),
 		fixed("ListScopes", &pb.ListScopesRequest{Scope: firstShard}).as("of one scope"),
 		fixed("ListAssignments", &pb.ListAssignmentsRequest{}),
@@ -134,7 +134,7 @@ func streamCalls() []call {
 		stream("Subscribe", func(ctx context.Context, w *world) error {
 			s := must(pb.NewLeadershipControlServiceClient(w.conn).Subscribe(ctx, &pb.LeadershipSubscribeRequest{}))
 			return receiveUntil(s, func(e *pb.LeadershipEvent) bool { return e.GetReason() == core.ReasonSnapshotEnd })
-		}).as("up to the end of its snapshot"),
+		}).as("up to the end of its snapshot").of("sets"),
 		stream("FollowRoutes", func(ctx context.Context, w *world) error {
 			s := must(pb.NewLeadershipRouteServiceClient(w.conn).FollowRoutes(ctx))
 			return cmp.Or(s.Send(&pb.FollowRoutesRequest{}), receiveUntil(s, func(b *pb.RouteBatch) bool {

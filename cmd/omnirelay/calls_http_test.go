@@ -113,7 +113,7 @@ func pageCalls() []call {
 		pageRead("control/status", "", false),
 		pageRead("control/peers", "", true),
 		pageRead("control/processes", "", true),
-		pageRead("control/scopes", "pageSize=1000", true),
+		pageRead("control/scopes", "pageSize=1000", true).of("copies"),
 		pageRead("control/leaders", "scope="+firstShard, false),
 		pageRead("control/explain", "scope="+firstShard, false),
 		pageRead("control/jobs", "pageSize=200", false),
@@ -122,7 +122,7 @@ func pageCalls() []call {
 		pageRead("control/audit", "limit=1000&since=SINCE", false),
 		pageRead("control/audit", "limit=50&memberId=MEMBER", false),
 		pageRead("control/audit", "limit=8&runResults=succeeded&scope="+firstJob, false),
-		{name: "control/events/leadership", prepare: func(w *world) func() error {
+		{name: "control/events/leadership", shape: "copies", prepare: func(w *world) func() error {
 			return func() error { return w.send(http.MethodGet, "/control/events/leadership", "", readSnapshot) }
 		}},
 	}

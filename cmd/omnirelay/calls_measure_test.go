@@ -27,30 +27,30 @@ const (
 	// noise is the least time that a ratio is based on.
 	noise = time.Millisecond
 
-	// A call is made up to three times, until it has taken enough of the time on the clock.
+	// A call is made up to three times, until it has taken enough CPU time.
 	repetitions = 3
-	enough      = 100 * time.Millisecond
+	enough      = 200 * time.Millisecond
 	// garbageBytes may be allocated between two collections.
 	garbageBytes = 512 << 20
 )
 
 // cost is what a call takes.
 type cost struct {
-	cpu    time.Duration // of the caller and the server together
-	hold   time.Duration // the longest single read of the registry, in CPU time
-	failed bool
+	cpu   time.Duration // of the caller and the server together
+	hold  time.Duration // the longest single read of the registry, in CPU time
+	calls int           // of which these are the least; 0 if one failed
 }
 
 // measure returns the least cost of a few calls. Each follows a change of the scopes, which empties the caches.
-func (w *world) measure(c call) (least cost, _ error) {
+func (w *world) measure(c call, enough func(calls int, spent time.Duration) bool) (least cost, _ error) {
 	least = cost{cpu: time.Hour, hold: time.Hour}
-	for i, began := 0, time.Now(); i == 0 || i < repetitions && time.Since(began) < enough; i++ {
+	for spent := time.Duration(0); !enough(least.calls, spent); least.calls++ {
 		w.retire(w.spareScope())
 		one, err := w.measureOnce(c.prepare(w))
 		if w.tidy(); err != nil {
-			return cost{failed: true}, err
+			return cost{}, err
 		}
-		least.cpu, least.hold = min(least.cpu, one.cpu), min(least.hold, one.hold)
+		least.cpu, least.hold, spent = min(least.cpu, one.cpu), min(least.hold, one.hold), spent+one.cpu
 	}
 	return least, nil
 }
@@ -134,7 +134,7 @@ func (r result) excess() float64 {
 
 // report prints the worst rows first.
 func report(out io.Writer, results []result) {
-	results = slices.DeleteFunc(results, func(r result) bool { return r.usual.failed || r.large.failed })
+	results = slices.DeleteFunc(results, func(r result) bool { return r.usual.calls == 0 || r.large.calls == 0 })
 	slices.SortStableFunc(results, func(a, b result) int { return cmp.Compare(b.excess(), a.excess()) })
 	table, marked := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0), 0
 	fmt.Fprintln(table, "\trow\tmode\tshape\tusual, ms\tten times, ms\tratio\thold, ms")

@@ -94,6 +94,8 @@ func (w *world) fill(s shape, size int) {
 	}
 	p := s.plan(size, processes)
 	w.first = p.workers[0]
+	w.addActor("actor-a") // first, because in direct mode the copy with the oldest session takes the snapshots
+	w.addActor("actor-b")
 	w.runJobs(max(p.jobs, 10))
 	var commands []*logpb.Command
 	for _, one := range p.workers {
@@ -112,9 +114,6 @@ func (w *world) fill(s shape, size int) {
 		w.leader(scope.Id)
 	}
 	w.handOver(p.scopes, p.records/2)
-	w.do(declaration(&logpb.ScopeSpec{Id: stageScope})) // above core.MaxStoodScopes, a member cannot
-	w.addActor("actor-a")
-	w.addActor("actor-b")
 }
 
 // runJobs runs each of n jobs once.

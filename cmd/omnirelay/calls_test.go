@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-var selectedRows = flag.String("calls", "", "regular expression for the rows of BenchmarkCalls, such as '^api ListPeers'")
+var selectedRows = flag.String("calls", "", "regular expression for the rows of BenchmarkCalls, which then run in every shape")
 
 // The modes of a [world].
 const (
@@ -27,7 +27,7 @@ type call struct {
 	name    string // as the description of its interface has it
 	variant string // tells several calls of one name apart
 	only    string // the one mode that has it; empty: both
-	shape   string // the one shape that it is timed in; empty: all
+	shape   string // the one shape that a costly call is timed in, unless -calls selects it; empty: all
 	untimed string // why it is not timed
 	// prepare sets one call up, and returns the part that is timed.
 	prepare func(w *world) func() error
@@ -63,6 +63,12 @@ func rowsOf(mode, shape string, selected *regexp.Regexp) (rows []row) {
 	for _, s := range surfaces() {
 		for _, c := range s.calls {
 			title := strings.TrimSpace(s.name + " " + c.name + " " + c.variant)
+			if s.name == "cli" && mode == directMode { // each loads the whole registry
+				c.shape = cmp.Or(c.shape, "sets")
+			}
+			if selected.String() != "" {
+				c.shape = shape
+			}
 			if c.untimed == "" && cmp.Or(c.only, mode) == mode && cmp.Or(c.shape, shape) == shape && selected.MatchString(title) {
 				rows = append(rows, row{title, c})
 			}
@@ -102,7 +108,8 @@ func BenchmarkCalls(b *testing.B) {
 		for _, s := range shapes {
 			b.Run(mode+"/"+s.name, func(b *testing.B) {
 				rows := rowsOf(mode, s.name, selected)
-				usual, large := measureAll(b, mode, s, usualSize, rows), measureAll(b, mode, s, 10*usualSize, rows)
+				large := measureAll(b, mode, s, 10*usualSize, rows, nil)
+				usual := measureAll(b, mode, s, usualSize, rows, large)
 				for i, r := range rows {
 					results = append(results, result{fmt.Sprintf("%s\t%s\t%s", r.title, mode, s.name), usual[i], large[i]})
 				}
@@ -112,16 +119,21 @@ func BenchmarkCalls(b *testing.B) {
 	report(os.Stdout, results)
 }
 
-// measureAll builds a world, and measures the rows in it.
-func measureAll(tb testing.TB, mode string, s shape, size int, rows []row) (costs []cost) {
+// measureAll builds a world, and measures the rows in it. If like is not nil, it makes each call as often as there.
+func measureAll(tb testing.TB, mode string, s shape, size int, rows []row, like []cost) (costs []cost) {
 	w := &world{TB: tb, mode: mode}
 	defer w.close()
 	w.start()
 	w.fill(s, size)
 	defer pauseCollector()()
-	for _, r := range rows {
+	for i, r := range rows {
 		began := time.Now()
-		c, err := w.measure(r.call)
+		c, err := w.measure(r.call, func(calls int, spent time.Duration) bool {
+			if like != nil {
+				return calls == like[i].calls
+			}
+			return calls == repetitions || spent > enough
+		})
 		if testing.Verbose() {
 			tb.Logf("%s at size %d: CPU %v, hold %v, %v in all", r.title, size, c.cpu, c.hold, time.Since(began).Round(time.Millisecond))
 		}

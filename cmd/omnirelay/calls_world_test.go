@@ -231,7 +231,7 @@ func (w *world) background(f func(context.Context)) {
 func (w *world) afterCall(f func()) { w.undo = append(w.undo, f) }
 func (w *world) tidy()              { unwind(&w.undo) }
 
-// atEnd is like Cleanup, which would keep the small world running beside the large one.
+// atEnd is like Cleanup, which would keep one world running beside the next.
 func (w *world) atEnd(f func()) { w.closers = append(w.closers, f) }
 func (w *world) close()         { unwind(&w.closers) }
 
