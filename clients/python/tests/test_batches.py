@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import gc
 import threading
+import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 from unittest import mock
@@ -10,6 +12,7 @@ from unittest import mock
 import leadership
 from leadership import aio
 from leadership._batches import _MAX_PENDING, MAX_CLAIMS
+from leadership._holder import open_holders
 from leadership._loop import until as wait_in_loop
 from leadership._nodes import Nodes, Unavailable
 from leadership._options import Json
@@ -181,6 +184,20 @@ class ResultsTest(BatchCase):
     def test_results_share_a_request(self) -> None:
         self.assertEqual(self.run_jobs(3), [RAN] * 3)
         self.assertEqual(([len(body["finished"]) for body in self.sent("resign")], self.results(3)), ([3], ["succeeded"] * 3))
+
+    def test_jobs_leave_nothing_to_the_garbage_collector(self) -> None:
+        calls = weakref.WeakSet[object]()
+
+        async def main() -> None:
+            jobs = await self.start_jobs(3)
+            await asyncio.to_thread(until, lambda: self.working == 3)
+            calls.update(holder for holder in open_holders() if getattr(holder, "scope", "").startswith(f"{self.scope}/"))
+            self.assertEqual((len(calls), await self.outcomes(jobs, 3)), (3, [RAN] * 3))
+
+        self.addCleanup(gc.enable)
+        gc.disable()
+        asyncio.run(main())
+        until(lambda: not calls, "the calls to be freed")
 
     def test_after_a_lost_answer_the_request_is_repeated_under_its_id(self) -> None:
         self.instead["resign"] = lose_the_answer

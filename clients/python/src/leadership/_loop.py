@@ -30,6 +30,9 @@ class _Wait(NamedTuple):
     descriptor: int | None
 
 
+_NO_WAIT = _Wait(bool, -math.inf, None)
+
+
 @types.coroutine
 def _suspend(wait: _Wait) -> Generator[_Wait, None, None]:
     yield wait
@@ -44,7 +47,7 @@ async def until(condition: Condition, deadline: float = math.inf, readable: int 
 
 class _Task:
     def __init__(self, loop: "Loop", start: Callable[[], Coroutine[_Wait, None, None]], monitor: Monitor) -> None:
-        self.loop, self.start, self.monitor, self.wait = loop, start, monitor, _Wait(bool, -math.inf, None)
+        self.loop, self.start, self.monitor, self.wait = loop, start, monitor, _NO_WAIT
         self.steps: Coroutine[_Wait, None, None] | None = None
 
     def wake(self) -> None:
@@ -218,6 +221,7 @@ class Loop:
         except StopIteration:
             del self._tasks[task]
             task.monitor.wakers.discard(task.wake)
+            task.wait = _NO_WAIT  # its condition may refer to the task, and leave the whole call to the garbage collector
             return
         self._wake_by(task.wait.deadline)
         if task.wait.descriptor is not None:
