@@ -96,6 +96,11 @@ func TestEveryCallHasARowInTheBenchmark(t *testing.T) {
 	}
 }
 
+func TestTheCallsOfTheBenchmarkSucceed(t *testing.T) {
+	rows := rowsOf(nodesMode, shapes[0].name, regexp.MustCompile("."))
+	measureAll(t, nodesMode, shapes[0], usualSize/100, rows, slices.Repeat([]cost{{calls: 1}}, len(rows)))
+}
+
 // BenchmarkCalls measures the CPU time of everything that users call, at the usual size and at ten times that.
 // Run it with -benchtime 1x; see bench/README.md.
 func BenchmarkCalls(b *testing.B) {
