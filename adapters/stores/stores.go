@@ -52,6 +52,9 @@ type addressed interface{ Addresses() []string }
 // monotonic is a driver whose settings can ask for [store.Client.MonotonicOnly].
 type monotonic interface{ MonotonicOnly() bool }
 
+// hurried is a driver that can replace a dead connection on which one change of the head holds up another.
+type hurried interface{ Hurry() }
+
 // denied is a refusal that a running log waits out, since an operator may lift it. To Open it is a
 // mistake in the settings.
 type denied struct{ error }
@@ -147,9 +150,18 @@ func (s *server) note(err error) error {
 	return err
 }
 
+// awaitTurn waits for the earlier changes of the head, and hurries the driver after half of the time that ctx allows.
+func (l *Log) awaitTurn(ctx context.Context) error {
+	end, bounded := ctx.Deadline()
+	if h, ok := l.cells.(hurried); ok && bounded {
+		defer time.AfterFunc(time.Until(end)/2, h.Hurry).Stop()
+	}
+	return l.changing.Acquire(ctx, 1)
+}
+
 func (s *server) InTurn(change func() error) error {
 	call := s.ctx
-	if err := s.log.changing.Acquire(call, 1); err != nil {
+	if err := s.log.awaitTurn(call); err != nil {
 		return fmt.Errorf("an earlier change is still in progress: %w", err)
 	}
 	defer s.log.changing.Release(1)

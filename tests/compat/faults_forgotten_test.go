@@ -7,15 +7,15 @@ import (
 	"github.com/omnirelay/leadership/tests/internal/judge"
 )
 
-// firstForgottenSeed begins the seeds in which a firewall forgets connections. Six in a row cover each registry, and then
+// firstForgottenSeed begins the seeds in which a firewall forgets connections. Seven in a row cover each registry, and then
 // [storesOfNodes].
 const firstForgottenSeed = 2000
 
 // storeTTL is the TTL, in seconds, that the manual advises for members of nodes on an external store.
 const storeTTL = 5
 
-// storesOfNodes have spare connections. Nodes on PostgreSQL can need two timeouts, which is too long for omnirelay run.
-var storesOfNodes = []storeserver.Kind{storeserver.Redis, storeserver.Etcd}
+// storesOfNodes are the stores that have spare connections.
+var storesOfNodes = []storeserver.Kind{storeserver.Redis, storeserver.Etcd, storeserver.Postgres}
 
 func forgottenTrouble(n int) (trouble, storeserver.Kind) {
 	n %= len(faultRegistries) + len(storesOfNodes)

@@ -13,6 +13,9 @@ import (
 // publishWithin bounds one step of publish, and is the pause after one that failed.
 const publishWithin = 10 * time.Second
 
+// startPublishing starts [server.publish] unless it runs already. A spare needs it only once it has been put to use.
+func (s *server) startPublishing() { s.publisher.Do(func() { go s.publish() }) }
+
 // publish has the tables that people read follow the audit trail, until s ends.
 func (s *server) publish() {
 	for s.life.Err() == nil {

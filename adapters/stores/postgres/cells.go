@@ -11,6 +11,11 @@ import (
 
 // Look is part of stores.Cells.
 func (s *server) Look(ctx context.Context, r store.Range) (found store.Sight, err error) {
+	if s.isNewSpare.Swap(false) {
+		if err := s.endHalfSent(ctx); err != nil {
+			return found, s.explain(err)
+		}
+	}
 	var version int64
 	var names []string
 	var values [][]byte
@@ -65,7 +70,11 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	if err != nil {
 		return 0, s.explain(err)
 	}
-	if !s.direct() && (c.Trail != nil || c.TrimTrailTo > 0) {
+	if s.direct() {
+		return uint64(changed), nil //nolint:gosec // not negative
+	}
+	s.startPublishing()
+	if c.Trail != nil || c.TrimTrailTo > 0 {
 		if c.TrimTrailTo > 0 && changed > 0 {
 			s.trimTo.Store(trimTarget(c))
 		}

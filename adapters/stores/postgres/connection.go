@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/network/spare"
 	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 
@@ -169,8 +170,8 @@ func (s *server) explain(err error) error {
 	case "28P01", "28000", "3D000": // password, user, database
 		return stores.Deniedf("%v", err)
 	case "55P03": // lock not available
-		return fmt.Errorf("another transaction has locked the log (%s): if commits are waiting for a synchronous standby, "+
-			"bring it back or change synchronous_standby_names; pg_stat_activity shows what they wait for", e.Message)
+		return fmt.Errorf("%w (%s): if commits are waiting for a synchronous standby, "+
+			"bring it back or change synchronous_standby_names; pg_stat_activity shows what they wait for", spare.ErrLocked, e.Message)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/network/overtime"
+	"github.com/omnirelay/leadership/internal/network/spare"
 	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
@@ -85,7 +87,7 @@ func OpenDirectWith(ctx context.Context, lend Lender, schema string, logger *slo
 }
 
 func newDirectServer(schema string, logger *slog.Logger) *server {
-	return &server{listener: newListener(), options: Options{
+	return &server{listener: newListener(rand.Text()), options: Options{
 		Schema: cmp.Or(schema, DefaultSchema), Logger: cmp.Or(logger, slog.New(slog.DiscardHandler)), Credentials: stores.Secrets{},
 	}}
 }
@@ -102,16 +104,19 @@ func (s *server) openDirect(ctx context.Context, hosts func(context.Context) ([]
 	if s.options.Schema == "public" {
 		return nil, store.Unfitf("the registry needs a schema of its own, because migration tools drop unknown tables from public; choose another one")
 	}
-	s.life, s.end = context.WithCancel(context.Background())
 	contact := overtime.From(ctx)
-	s.pool = newPool(s.life, 1, func(ctx context.Context) (*pgx.Conn, error) {
+	s.start(1, func(ctx context.Context, s *server) (*pgx.Conn, error) {
 		settings, err := hosts(ctx)
 		if err != nil {
 			return nil, err
 		}
 		return s.listener.connect(overtime.With(ctx, contact), settings, s.options.Schema)
 	})
-	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
+	var cells stores.Cells = s
+	if s.lend == nil { // an application's connections are not ours to replace
+		cells = spare.New(s)
+	}
+	return stores.Open(ctx, cells, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
 }
 
 // openUnchecked saves an exit report the queries of prepareSchema, each of which is slow on a new connection.
@@ -120,8 +125,7 @@ func (s *server) openUnchecked(hosts []*pgx.ConnConfig) (*stores.Log, error) {
 		return nil, err
 	}
 	s.user = pgx.Identifier{hosts[0].User}.Sanitize()
-	s.life, s.end = context.WithCancel(context.Background())
-	s.pool = newPool(s.life, 1, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, hosts) })
+	s.start(1, func(ctx context.Context, _ *server) (*pgx.Conn, error) { return connect(ctx, hosts) })
 	return stores.New(s, store.DirectCluster), nil
 }
 

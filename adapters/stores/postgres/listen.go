@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"crypto/rand"
 	"sync"
 	"time"
 
@@ -24,8 +23,8 @@ type listener struct {
 	interrupt context.CancelFunc // makes the listener return the connection
 }
 
-func newListener() *listener {
-	return &listener{name: rand.Text(), notified: make(chan struct{}, 1), idle: make(chan struct{}, 1), interrupt: func() {}}
+func newListener(name string) *listener {
+	return &listener{name: name, notified: make(chan struct{}, 1), idle: make(chan struct{}, 1), interrupt: func() {}}
 }
 
 func signal(c chan<- struct{}) {

@@ -83,6 +83,19 @@ func TestConnections(t *testing.T) {
 			proxy.Hold(false)
 			awaitAnswer(t, s)
 		})
+		t.Run(name+" whose connections are forgotten", func(t *testing.T) {
+			t.Parallel()
+			proxy := proxyTo(t, server)
+			s := openLog(t, storeserver.PostgresURL(proxy.Address()), name+"3")
+			proxy.Forget()
+			do(t, s, store.OK, &store.Call{Confirm: &store.Confirm{}}) // the same call continues on a spare
+			if name == "node" {
+				write(t, s, 1)
+				admin := session(t, server.URL())
+				do(t, s, store.OK, &store.Call{Publish: &store.Publish{Term: 1, Records: []*core.Record{elected(1, "a", "m", 1)}}})
+				poll.Until(t, "the spare's publication", func() bool { return value[int](t, admin, "SELECT count(*) FROM node3.leaders") == 1 })
+			}
+		})
 		t.Run(name+" whose first host falls silent", func(t *testing.T) {
 			t.Parallel()
 			admin, a, b := session(t, server.URL()), proxyTo(t, server), proxyTo(t, server)

@@ -11,12 +11,14 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/network/spare"
 )
 
 // DefaultSchema holds the log unless Options name another.
@@ -43,20 +45,34 @@ type server struct {
 	options   Options
 	addresses []string
 	pool      *pool
+	connect   connector
 	life      context.Context // ends with Close
 	end       context.CancelFunc
 	trail     chan struct{} // there may be something to publish
 	trimTo    atomic.Int64  // the table audit should lose its rows up to this seq; 0: none
+	publisher sync.Once
 
 	// These are for advice about privileges.
 	user           string // as an identifier
 	hasRuntimeRole bool
+
+	isNewSpare atomic.Bool // it has made no call yet
 
 	// Only direct mode has these.
 	listener  *listener
 	lend      Lender  // nil: calls use pool
 	tenant    *tenant // nil: any tenant may use the registry
 	monotonic bool    // see [store.Client.MonotonicOnly]
+}
+
+// connector makes a connection for the pool of s.
+type connector func(ctx context.Context, s *server) (*pgx.Conn, error)
+
+// start gives s a pool that has no connection yet.
+func (s *server) start(size int, connect connector) {
+	s.life, s.end = context.WithCancel(context.Background())
+	s.connect, s.trail = connect, make(chan struct{}, 1)
+	s.pool = newPool(s.life, size, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, s) })
 }
 
 // Open opens the log in a schema. It first migrates the schema, if the role has the privileges.
@@ -72,10 +88,9 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if err != nil {
 		return nil, store.Unfitf("URL: %v", err)
 	}
-	s, hosts := &server{options: o, addresses: t.addresses(), trail: make(chan struct{}, 1)}, reloadCredentials(o, t)
-	s.life, s.end = context.WithCancel(context.Background())
-	s.pool = newPool(s.life, poolSize, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, hosts()) })
-	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error {
+	s, hosts := &server{options: o, addresses: t.addresses()}, reloadCredentials(o, t)
+	s.start(poolSize, func(ctx context.Context, _ *server) (*pgx.Conn, error) { return connect(ctx, hosts()) })
+	log, err := stores.Open(ctx, spare.New(s), o.ClusterID, func(ctx context.Context) error {
 		return s.explain(s.pool.hold(ctx, func(conn *pgx.Conn) error {
 			if err := s.learnRoles(ctx, conn); err != nil {
 				return err
@@ -84,7 +99,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		}))
 	})
 	if err == nil {
-		go s.publish()
+		s.startPublishing()
 	}
 	return log, err
 }

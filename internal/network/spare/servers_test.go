@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/etcd"
+	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/testkit/poll"
@@ -28,7 +29,7 @@ type remote struct {
 func eachServer(t *testing.T, roundTrip time.Duration, test func(remote, storeserver.Kind)) {
 	t.Parallel()
 	for kind, driver := range map[storeserver.Kind]func(context.Context, stores.DirectOptions) (*stores.Log, error){
-		storeserver.Etcd: etcd.OpenDirect, storeserver.Redis: redis.OpenDirect,
+		storeserver.Etcd: etcd.OpenDirect, storeserver.Redis: redis.OpenDirect, storeserver.Postgres: postgres.OpenDirect,
 	} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
@@ -44,14 +45,19 @@ func eachServer(t *testing.T, roundTrip time.Duration, test func(remote, storese
 			t.Cleanup(proxy.Close)
 			proxy.Delay(roundTrip)
 			open := func(address string) *stores.Log {
-				log, err := driver(t.Context(), stores.DirectOptions{URL: string(kind) + "://" + address})
+				url := string(kind) + "://" + address
+				if kind == storeserver.Postgres {
+					url = storeserver.PostgresURL(address)
+				}
+				log, err := driver(t.Context(), stores.DirectOptions{URL: url})
 				if err != nil {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = log.Close() })
 				return log
 			}
-			test(remote{open(proxy.Address()), t, proxy, open(server.Address())}, kind)
+			near := open(server.Address()) // first, because creating a schema takes many round trips
+			test(remote{open(proxy.Address()), t, proxy, near}, kind)
 		})
 	}
 }
@@ -79,7 +85,7 @@ func TestDriversReplaceForgottenConnections(t *testing.T) {
 	})
 }
 
-// The counts are those of release 0.9. Redis needs a second connection while the first owes an answer.
+// The counts are those of release 0.9. Redis and PostgreSQL need another connection while one owes an answer.
 func TestAFarStoreGetsNoSpareEvenAfterATimeout(t *testing.T) {
 	const roundTrip = 400 * time.Millisecond
 	eachServer(t, roundTrip, func(r remote, kind storeserver.Kind) {
@@ -88,7 +94,7 @@ func TestAFarStoreGetsNoSpareEvenAfterATimeout(t *testing.T) {
 				r.t.Fatal("the store does not answer")
 			}
 		}
-		if got, most := r.proxy.Accepted(), map[storeserver.Kind]int{storeserver.Etcd: 1, storeserver.Redis: 2}[kind]; got > most {
+		if got, most := r.proxy.Accepted(), map[storeserver.Kind]int{storeserver.Etcd: 1, storeserver.Redis: 2, storeserver.Postgres: 3}[kind]; got > most {
 			r.t.Errorf("%d connections, want at most %d", got, most)
 		}
 	})

@@ -1,7 +1,7 @@
 // Package spare replaces a store driver's connections when they have died silently, as they do when a NAT gateway restarts.
 //
 // A late request opens one spare connection. The old connections stay in use until the spare has answered a read, because a
-// new login may be impossible. If they answer first, the spare is closed. A write is never sent again.
+// new login may be impossible. If the late request is answered first, the spare is closed. A write is never sent again.
 package spare
 
 import (
@@ -24,7 +24,13 @@ const (
 	slowFor = time.Minute
 	// answerWithin is how long a spare has to connect, log in and answer.
 	answerWithin = 2 * time.Second
+	// A larger write than maxHurriedBytes may be slow for lack of bandwidth, so only its own timeout makes it late.
+	maxHurriedBytes = 64 << 10
 )
+
+// ErrLocked is wrapped by the error with which a store answers a request that has waited too long for a lock. Such a store is slow,
+// and its connection works.
+var ErrLocked = errors.New("another transaction has locked the log")
 
 var errReplaced = errors.New("the connection to the store had stopped answering, and was replaced")
 
@@ -45,6 +51,7 @@ type Driver interface {
 const (
 	read = iota
 	write
+	proof // a read with [store.Range.Prove], which may wait for the disk
 	kinds
 )
 
@@ -55,6 +62,7 @@ type Cells struct {
 	mu      sync.Mutex
 	current *client
 	spare   *client // nil: none is being tried
+	late    *call   // for which spare was opened
 	open    map[*client]bool
 	usual   [kinds]time.Duration // how long the latest request took; 0: there was none
 	slowAt  time.Time            // of the latest answer that needed more than half of its time
@@ -71,9 +79,12 @@ type client struct {
 
 // call is a request in progress.
 type call struct {
-	kind  int
-	began time.Time
-	abort context.CancelCauseFunc
+	kind    int
+	blocks  bool // it is small, and other changes of the head may be waiting for it
+	began   time.Time
+	timeout time.Duration
+	slow    bool // it has used half of its time, or of the time of a change that waits for it
+	abort   context.CancelCauseFunc
 }
 
 // New takes over a driver. Closing the result closes it.
@@ -92,8 +103,12 @@ func (c *Cells) add(d Driver) *client {
 
 // Look is part of stores.Cells. A read that a replacement interrupts continues on the new connection.
 func (c *Cells) Look(ctx context.Context, r store.Range) (sight store.Sight, err error) {
+	kind := read
+	if r.Prove {
+		kind = proof
+	}
 	for {
-		err = c.do(ctx, read, func(ctx context.Context, d Driver) (err error) {
+		err = c.do(ctx, &call{kind: kind, blocks: r.Prove}, func(ctx context.Context, d Driver) (err error) {
 			sight, err = d.Look(ctx, r)
 			return err
 		})
@@ -105,56 +120,83 @@ func (c *Cells) Look(ctx context.Context, r store.Range) (sight store.Sight, err
 
 // Change is part of stores.Cells. A write that a replacement interrupts fails, and may have taken effect.
 func (c *Cells) Change(ctx context.Context, change *store.Change) (version uint64, err error) {
-	err = c.do(ctx, write, func(ctx context.Context, d Driver) (err error) {
+	size := len(change.Head)
+	for _, cell := range change.Write {
+		size += len(cell.Value)
+	}
+	err = c.do(ctx, &call{kind: write, blocks: len(change.Head) > 0 && size <= maxHurriedBytes}, func(ctx context.Context, d Driver) (err error) {
 		version, err = d.Change(ctx, change)
 		return err
 	})
 	return version, err
 }
 
-func (c *Cells) do(ctx context.Context, kind int, request func(context.Context, Driver) error) error {
+func (c *Cells) do(ctx context.Context, this *call, request func(context.Context, Driver) error) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	this := &call{kind, time.Now(), abort}
+	this.began, this.timeout, this.abort = time.Now(), math.MaxInt64, abort
+	if end, ok := ctx.Deadline(); ok {
+		this.timeout = end.Sub(this.began)
+	}
 	c.mu.Lock()
 	on := c.current
 	on.calls[this] = true
 	c.mu.Unlock()
 
-	timeout := time.Duration(math.MaxInt64)
-	if end, ok := ctx.Deadline(); ok {
-		timeout = end.Sub(this.began)
-	}
-	halfTime := time.AfterFunc(timeout/2, func() { // the other half is left for the caller's next attempt
+	halfTime := time.AfterFunc(this.timeout/2, func() { // the other half is left for the caller's next attempt
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if on == c.current && on.calls[this] && !c.closed && time.Since(c.slowAt) > slowFor {
-			c.openIfLate(this, timeout)
-		}
+		c.doubt(this)
 	})
 	err := request(ctx, on.Driver)
-	slow := !halfTime.Stop()
+	halfTime.Stop()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(on.calls, this)
-	switch took := max(time.Since(this.began), 1); {
+	took, answered := max(time.Since(this.began), 1), err == nil || errors.Is(err, ErrLocked)
+	if answered && this.slow && took >= minWait {
+		c.slowAt = time.Now()
+	}
+	switch {
 	case c.closed:
 	case on != c.current:
 		c.closeIfUnused(on)
 		if err != nil && errors.Is(context.Cause(ctx), errReplaced) {
 			return errReplaced
 		}
-	case err == nil:
-		if c.usual[kind] = took; slow && took >= minWait {
-			c.slowAt = time.Now()
+	case answered:
+		if c.usual[this.kind] = took; !on.calls[c.late] { // in a pool, this answer says nothing about the late request's connection
+			c.dropSpare()
 		}
-		c.dropSpare()
 	case !errors.Is(ctx.Err(), context.Canceled):
 		c.openIfLate(this, took)
-		c.usual[kind] = max(c.usual[kind], took)
+		c.usual[this.kind] = max(c.usual[this.kind], took)
 	}
 	return err
+}
+
+// Hurry reports that a change of the head has spent half of its time waiting for an earlier one, whose timeout may be much longer.
+func (c *Cells) Hurry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var oldest *call
+	for each := range c.current.calls {
+		if each.blocks && (oldest == nil || each.began.Before(oldest.began)) {
+			oldest = each
+		}
+	}
+	if oldest != nil {
+		c.doubt(oldest)
+	}
+}
+
+// doubt handles a request that is taking long. The caller must hold the mutex.
+func (c *Cells) doubt(request *call) {
+	request.slow = true
+	if c.current.calls[request] && !c.closed && time.Since(c.slowAt) > slowFor {
+		c.openIfLate(request, request.timeout)
+	}
 }
 
 // openIfLate opens a spare if an unanswered request is late. The request ends after timeout. The caller must hold the mutex.
@@ -167,15 +209,16 @@ func (c *Cells) openIfLate(request *call, timeout time.Duration) {
 		c.usual[k] = max(c.usual[k], timeout)
 	}
 	spare := c.add(c.current.Spare())
-	c.spare = spare
-	c.background.Go(func() { c.try(spare, request.began) })
+	c.spare, c.late = spare, request
+	c.background.Go(func() { c.try(spare, request) })
 }
 
-// try makes the spare current if it answers first. The late request began at silentSince.
-func (c *Cells) try(spare *client, silentSince time.Time) {
+// try makes the spare current if it answers before the late request does. If that request may be waiting for a slow disk, the spare
+// must wait for the disk too.
+func (c *Cells) try(spare *client, late *call) {
 	ctx, cancel := context.WithTimeout(spare.life, answerWithin)
 	defer cancel()
-	_, err := spare.Look(ctx, store.Range{})
+	_, err := spare.Look(ctx, store.Range{Prove: late.kind != read})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.spare != spare {
@@ -189,7 +232,7 @@ func (c *Cells) try(spare *client, silentSince time.Time) {
 	c.current, c.spare = spare, nil
 	for waiting := range old.calls {
 		// An earlier call has a longer timeout. It may be the upload of a snapshot, behind which the late request was queued.
-		if !waiting.began.Before(silentSince) {
+		if !waiting.began.Before(late.began) {
 			waiting.abort(errReplaced)
 			delete(old.calls, waiting)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
@@ -24,6 +25,9 @@ type fakeStore struct {
 	takes   [kinds]time.Duration
 	refuses bool // new connections
 	dead    int  // so many of the first connections lose all requests
+	lose    int  // so many of the next requests are lost, as on one connection of a pool
+	locked  bool // writes end with ErrLocked
+	proves  bool // proofs wait for the disk as writes do; otherwise they are reads
 	counts
 }
 
@@ -64,15 +68,22 @@ func (d *fakeDriver) request(ctx context.Context, kind int, count *int) error {
 	if d.refused {
 		return errors.New("the login has expired")
 	}
-	takes := never
+	takes, answer := never, error(nil)
 	d.with(func() {
-		if *count++; d.number >= d.dead {
+		if kind == write && d.locked {
+			answer = ErrLocked
+		}
+		if kind == proof {
+			kind = map[bool]int{false: read, true: write}[d.proves]
+		}
+		if *count++; d.number >= d.dead && d.lose == 0 {
 			takes = d.takes[kind]
 		}
+		d.lose = max(d.lose-1, 0)
 	})
 	select {
 	case <-time.After(takes):
-		return nil
+		return answer
 	case <-d.ended:
 		return errors.New("closed")
 	case <-ctx.Done():
@@ -80,7 +91,10 @@ func (d *fakeDriver) request(ctx context.Context, kind int, count *int) error {
 	}
 }
 
-func (d *fakeDriver) Look(ctx context.Context, _ store.Range) (store.Sight, error) {
+func (d *fakeDriver) Look(ctx context.Context, r store.Range) (store.Sight, error) {
+	if r.Prove {
+		return store.Sight{}, d.request(ctx, proof, &d.reads)
+	}
 	return store.Sight{}, d.request(ctx, read, &d.reads)
 }
 
@@ -106,8 +120,8 @@ type requester interface {
 func ask(to requester, kind int, within time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	if kind == read {
-		_, err = to.Look(ctx, store.Range{})
+	if kind != write {
+		_, err = to.Look(ctx, store.Range{Prove: kind == proof})
 	} else {
 		_, err = to.Change(ctx, &store.Change{})
 	}
@@ -210,6 +224,101 @@ func TestASlowOrFarStoreGetsNothingMore(t *testing.T) {
 				want.opened, want.closed, want.reads = want.opened+c.spares, c.spares, want.reads+c.spares
 				if got != want {
 					t.Errorf("got %+v, want %+v", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestAnswersOnOtherConnectionsDoNotHideADeadOne(t *testing.T) {
+	onQuickStore(t, func(t *testing.T, s *fakeStore, c *Cells) {
+		s.with(func() { s.lose = 1 })
+		began, other := time.Now(), later(timeout/2-quick/2, c, read, timeout) // it ends while the spare is being tried
+		if err := ask(c, write, timeout); !errors.Is(err, errReplaced) || time.Since(began) != timeout/2+quick {
+			t.Errorf("the lost write got %v after %v", err, time.Since(began))
+		}
+		must(t, other())
+	})
+}
+
+// A registrar gives its publications of audit records four times as long as its heartbeats, which must wait for them.
+func TestAChangeThatHoldsUpAMoreUrgentOneIsLateEarlier(t *testing.T) {
+	onQuickStore(t, func(t *testing.T, s *fakeStore, c *Cells) {
+		log := stores.New(c, "one")
+		beat := func(within time.Duration) *store.Reply {
+			return log.Do(t.Context(), &store.Call{Timeout: within, Confirm: &store.Confirm{Beat: true}})
+		}
+		must(t, ask(c, proof, timeout))
+		s.forget()
+		var patient sync.WaitGroup
+		defer patient.Wait()
+		patient.Go(func() { beat(4 * timeout) })
+		synctest.Wait()
+		began := time.Now()
+		if r := beat(timeout); r.Status == store.Failed || time.Since(began) > timeout/2+3*quick {
+			t.Errorf("after %v: %s", time.Since(began), r.Text)
+		}
+	})
+}
+
+func TestOnlyASmallChangeOfTheHeadIsHurried(t *testing.T) {
+	head := []byte("head")
+	for name, want := range map[string]struct {
+		change store.Change
+		err    error
+	}{
+		"small":   {store.Change{Head: head}, errReplaced},
+		"large":   {store.Change{Head: head, Write: []store.Cell{{Value: make([]byte, maxHurriedBytes)}}}, nil},
+		"no head": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onQuickStore(t, func(t *testing.T, s *fakeStore, c *Cells) {
+				s.take(quick, timeout)
+				time.AfterFunc(timeout/2, c.Hurry)
+				if _, err := c.Change(t.Context(), &want.change); !errors.Is(err, want.err) {
+					t.Errorf("got %v, want %v", err, want.err)
+				}
+			})
+		})
+	}
+}
+
+// PostgreSQL answers plain reads at once, while other requests wait for its disk, a standby or a lock.
+func TestADatabaseWithSlowCommitsGetsOneSpare(t *testing.T) {
+	for name, round := range map[string]func(*testing.T, *fakeStore, *Cells){
+		"the disk stalls now and then": func(t *testing.T, s *fakeStore, c *Cells) {
+			s.take(quick, timeout*3/4)
+			must(t, ask(c, write, timeout))
+			s.take(quick, quick)
+			must(t, ask(c, write, timeout))
+		},
+		"the standby is down": func(t *testing.T, s *fakeStore, c *Cells) {
+			s.take(quick, never)
+			if must(t, ask(c, read, timeout)); ask(c, proof, timeout) == nil {
+				t.Fatal("the proof was answered")
+			}
+		},
+		"reads queue behind a write that waits for a lock": func(t *testing.T, s *fakeStore, c *Cells) {
+			s.with(func() { s.locked = true })
+			s.take(quick, timeout*3/4)
+			must(t, ask(c, read, timeout))
+			blocked := later(0, c, write, timeout+4*quick)
+			time.AfterFunc(quick/2, func() { s.take(timeout*3/4, 0) })
+			time.AfterFunc(2*quick, func() { s.take(quick, 0) })
+			if must(t, later(quick, c, read, timeout)()); !errors.Is(blocked(), ErrLocked) {
+				t.Fatal("the write was not refused")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onQuickStore(t, func(t *testing.T, s *fakeStore, c *Cells) {
+				s.with(func() { s.proves = true })
+				must(t, ask(c, proof, timeout))
+				for range 20 {
+					round(t, s, c)
+				}
+				if n := s.count(); n.opened != 2 {
+					t.Errorf("got %+v, want one spare", n)
 				}
 			})
 		})
