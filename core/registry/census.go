@@ -3,6 +3,7 @@ package registry
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -122,6 +123,7 @@ type censusIndex struct {
 
 	// Shards are declared in runs, so most have the same contenders as the previous scope.
 	last       *logpb.ScopeSpec
+	lastSet    string // the start of the ids in its set, if no selector can tell those shards apart
 	contenders contenders
 }
 
@@ -146,6 +148,9 @@ func (c *Census) indexCandidacies() *censusIndex {
 // likeLast reports whether no selector by kind or labels can distinguish a scope from the previous one. With many labels, a lookup is cheaper
 // than the comparison.
 func (x *censusIndex) likeLast(spec *logpb.ScopeSpec) bool {
+	if x.last != nil && x.lastSet != "" && strings.HasPrefix(spec.Id, x.lastSet) { // the id implies the kind and the namespace
+		return true
+	}
 	return x.last != nil && x.last.Kind == spec.Kind && len(x.labels) <= core.MaxLabels && !slices.ContainsFunc(x.labels, func(key string) bool {
 		a, inLast := x.last.Labels[key]
 		b, inThis := spec.Labels[key]
@@ -159,8 +164,11 @@ func (x *censusIndex) turnTo(sc *scope) bool {
 	if !named && x.likeLast(sc.Spec) {
 		return false
 	}
-	if sc.Traits, x.last = tables.TraitsOf(sc.Spec), sc.Spec; named {
+	if sc.Traits, x.last, x.lastSet = tables.TraitsOf(sc.Spec), sc.Spec, ""; named {
 		x.last = nil
+	}
+	if set := core.KindShard + "/" + tables.SetOf(sc) + "/"; len(x.labels) == 1 && strings.HasPrefix(sc.Spec.Id, set) {
+		x.lastSet = set
 	}
 	return true
 }

@@ -123,68 +123,104 @@ type Candidate struct {
 	HeldBack Obstacle
 	// PrepareFailed means that its last preparation for a pooled shard failed or timed out.
 	PrepareFailed bool
+	// CordonedBy is [SessionStatus.CordonedBy] if the obstacle is [ObstacleCordoned].
+	CordonedBy string
 }
 
 // Explain ranks the candidates of a scope at wallNs, a time in Unix nanoseconds. ok is false if the scope is not declared.
 func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) {
+	rank, ok := g.Explainer(scope, wallNs)
+	if ok {
+		e = rank()
+	}
+	return e, ok
+}
+
+// Explainer is like [Registry.Explain], but leaves the sorting to rank, which may be called once, even after later entries.
+func (g *Registry) Explainer(scope string, wallNs int64) (rank func() Explanation, ok bool) {
 	sc := g.m.Scopes[scope]
 	if sc == nil {
-		return e, false
+		return nil, false
 	}
+	var e Explanation
 	if e.Stays = g.whyStays(sc, wallNs); e.Stays == "" && g.m.ReservedByAssignment(sc) {
 		e.Stays = ObstacleAssigned
 	} else if e.Stays == "" && g.m.Policy().KeepsLoading(sc) && !g.isSurplus(sc) {
 		e.Stays = ObstacleLoading
 	}
 	e.OpenFailed = sc.OpenFailed
-	ranked, excluded := g.rankAll(sc, wallNs)
-	reference := slices.IndexFunc(ranked, func(c election.Candidate) bool { return c.Session == sc.LeaderSession })
-	e.Candidates = slices.Grow(e.Candidates, len(ranked)+len(excluded))
-	for _, c := range ranked {
-		described := describeCandidate(c, sc, g.obstacleOf(c.Session, sc))
-		if other := &ranked[max(reference, 0)]; other.Session != c.Session {
-			described.Basis, described.Ahead = c.BasisAgainst(other), c.Better(other)
-		}
-		described.HeldBack = g.heldBack(c.Session, sc, wallNs)
-		e.Candidates = append(e.Candidates, described)
-	}
-	e.Candidates = append(e.Candidates, excluded...)
-	if at := slices.IndexFunc(e.Candidates, func(c Candidate) bool { return c.Leader }); at > 0 {
-		leader := e.Candidates[at]
-		e.Candidates = slices.Insert(slices.Delete(e.Candidates, at, at+1), 0, leader)
-	}
-	return e, true
+	rivals, excluded := g.rivalsFor(sc, wallNs)
+	return func() Explanation {
+		e.Candidates = leaderFirst(append(ranked(rivals), excluded...))
+		return e
+	}, true
 }
 
-// rankAll sorts the sessions that can be elected, and the leader if it campaigns. It describes the others.
-func (g *Registry) rankAll(sc *scope, wallNs int64) (ranked []election.Candidate, excluded []Candidate) {
+// rival is a session that can be elected for a scope, or its leader. It does not refer to the registry.
+type rival struct {
+	rating    election.Candidate
+	described Candidate
+}
+
+// ranked sorts rivals from best to worst, and compares each with the leader.
+func ranked(rivals []*rival) (all []Candidate) {
+	slices.SortFunc(rivals, func(a, b *rival) int { order, _ := b.rating.Compare(&a.rating); return order })
+	reference := max(0, slices.IndexFunc(rivals, func(r *rival) bool { return r.described.Leader }))
+	all = slices.Grow(all, len(rivals))
+	for i, r := range rivals {
+		if other := &rivals[reference].rating; i != reference {
+			r.described.Basis, r.described.Ahead = r.rating.BasisAgainst(other), r.rating.Better(other)
+		}
+		all = append(all, r.described)
+	}
+	return all
+}
+
+func leaderFirst(all []Candidate) []Candidate {
+	if at := slices.IndexFunc(all, func(c Candidate) bool { return c.Leader }); at > 0 {
+		leader := all[at]
+		return slices.Insert(slices.Delete(all, at, at+1), 0, leader)
+	}
+	return all
+}
+
+// rivalsFor rates the sessions that can be elected, and the leader if it campaigns. It describes the others.
+func (g *Registry) rivalsFor(sc *scope, wallNs int64) (rivals []*rival, excluded []Candidate) {
 	f := g.m.NewForecast(wallNs)
-	ranked = make([]election.Candidate, 0, len(g.m.Sessions))
 	for _, p := range g.m.State.Sessions {
 		s := g.m.Sessions[core.SessionID(p.Id)]
-		switch c, campaigns := g.anyCandidate(s, sc); {
-		case !campaigns && s == sc.LeaderSession:
-			excluded = append(excluded, describeCandidate(election.Candidate{Session: s, Score: election.BaseScore(s, 0)}, sc, ObstacleNotCampaigning))
-		case !campaigns:
-		case s == sc.LeaderSession:
-			f.SetLoad(&c, sc, 0) // it has the scope already
-			ranked = append(ranked, f.WithZoneScore(c, sc))
-		case g.obstacleOf(s, sc) != "":
-			excluded = append(excluded, describeCandidate(c, sc, g.obstacleOf(s, sc)))
-		default:
-			ranked = append(ranked, f.WithZoneScore(c, sc))
+		c, campaigns := g.anyCandidate(s, sc)
+		leads := s == sc.LeaderSession
+		if !campaigns {
+			if leads {
+				excluded = append(excluded, g.describeCandidate(election.Candidate{Session: s, Score: election.BaseScore(s, 0)}, sc, ObstacleNotCampaigning))
+			}
+			continue
 		}
+		obstacle := g.obstacleOf(s, sc)
+		if leads {
+			f.SetLoad(&c, sc, 0) // it has the scope already
+		} else if obstacle != "" {
+			excluded = append(excluded, g.describeCandidate(c, sc, obstacle))
+			continue
+		}
+		r := &rival{f.WithZoneScore(c, sc), g.describeCandidate(c, sc, obstacle)}
+		r.described.HeldBack, r.rating.Session = g.heldBack(s, sc, wallNs), &session{Session: p}
+		rivals = append(rivals, r)
 	}
-	slices.SortFunc(ranked, func(a, b election.Candidate) int { order, _ := b.Compare(&a); return order })
-	return ranked, excluded
+	return rivals, excluded
 }
 
-func describeCandidate(c election.Candidate, sc *scope, obstacle Obstacle) Candidate {
+func (g *Registry) describeCandidate(c election.Candidate, sc *scope, obstacle Obstacle) Candidate {
 	s := c.Session
-	return Candidate{
+	described := Candidate{
 		Session: s.ID(), MemberID: s.MemberId, Process: s.Name, Zone: sc.ZoneOf(s), Priority: int32(int64(uint32(c.Score)) + math.MinInt32),
 		Leads: len(s.Leads), Leader: s == sc.LeaderSession, Obstacle: obstacle, PrepareFailed: s.FailedPrepares > 0,
 	}
+	if obstacle == ObstacleCordoned {
+		described.CordonedBy = g.m.CordonedBy(s)
+	}
+	return described
 }
 
 // anyCandidate is like CampaigningCandidate, but also covers barred sessions, which the candidacy lists leave out.

@@ -71,8 +71,9 @@ func (g *Registry) Job(scope string) (JobStatus, bool) {
 // JobListing holds the jobs of one revision. Later entries do not change it.
 type JobListing struct {
 	jobs     []*logpb.Job
-	ownDates bool       // a period supersedes others only for the copies whose clocks have reached it
-	shift    ClockShift // may be nil
+	ownDates bool               // a period supersedes others only for the copies whose clocks have reached it
+	shift    ClockShift         // may be nil
+	byID     *order[*logpb.Job] // nil until it is sorted
 }
 
 // ListJobs returns all jobs. It copies only a list of pointers.
@@ -83,13 +84,17 @@ func (g *Registry) ListJobs() *JobListing {
 // Len returns the number of jobs.
 func (l *JobListing) Len() int { return len(l.jobs) }
 
+// Sort is like [Listing.Sort].
+func (l *JobListing) Sort(earlier *JobListing) {
+	l.byID = newOrder(l.jobs, (*logpb.Job).GetScope, cmp.Or(earlier, &JobListing{}).byID)
+}
+
 // Scopes returns the sorted scopes of the first n jobs that follow after.
 func (l *JobListing) Scopes(after string, n int) []string {
-	ids := tables.FirstIDs{After: after, N: n}
-	for _, job := range l.jobs {
-		ids.Add(job.Scope)
+	if l.byID == nil {
+		l.Sort(nil)
 	}
-	return ids.Sorted()
+	return l.byID.firstIDs(after, n, func(*logpb.Job) bool { return true })
 }
 
 // ByHealth separates the jobs that have a problem at wallNs, a time in Unix nanoseconds, from the others.

@@ -162,6 +162,7 @@ type Listing struct {
 	sessions []*logpb.Session          // sorted by id
 	ended    []*logpb.Session          // the leaders of orphans, sorted by id
 	leaders  map[uint64]*logpb.Session // caches leaderOf
+	byID     *order[*logpb.Scope]      // nil until it is sorted
 }
 
 // List returns the scopes and sessions of the current revision. It copies only lists of pointers.
@@ -169,11 +170,23 @@ func (g *Registry) List() *Listing {
 	return &Listing{scopes: slices.Clone(g.m.State.Scopes), sessions: slices.Clone(g.m.State.Sessions), ended: slices.Clone(g.m.State.EndedSessions)}
 }
 
+// Sort does the sorting that the other methods need. It takes little time if few scopes were declared or retired since an earlier
+// listing was sorted, so each page of a list can have its own listing. earlier may be nil, or in use elsewhere.
+func (l *Listing) Sort(earlier *Listing) {
+	l.byID = newOrder(l.scopes, func(sc *logpb.Scope) string { return sc.Spec.Id }, cmp.Or(earlier, &Listing{}).byID)
+}
+
+func (l *Listing) sorted() *order[*logpb.Scope] {
+	if l.byID == nil {
+		l.Sort(nil)
+	}
+	return l.byID
+}
+
 // Scopes describes every declared scope, sorted by id.
 func (l *Listing) Scopes() []ScopeStatus {
-	tables.SortScopes(l.scopes)
 	all := make([]ScopeStatus, 0, len(l.scopes))
-	for _, sc := range l.scopes {
+	for sc := range l.sorted().after("") {
 		all = append(all, statusOf(sc, l.leaderOf(sc)))
 	}
 	return all
@@ -182,38 +195,26 @@ func (l *Listing) Scopes() []ScopeStatus {
 // IDs lists the first n scope ids that sort after the given id, in order. If led is true, it lists only scopes with a
 // leader.
 func (l *Listing) IDs(after string, n int, led bool) []string {
-	ids := tables.FirstIDs{After: after, N: n}
-	for _, sc := range l.scopes {
-		if sc.Leader != 0 || !led {
-			ids.Add(sc.Spec.Id)
-		}
-	}
-	return ids.Sorted()
+	return l.sorted().firstIDs(after, n, func(sc *logpb.Scope) bool { return !led || sc.Leader != 0 })
 }
 
 // Tokens returns the tokens of all leaders, sorted by scope.
 func (l *Listing) Tokens() []core.Token {
-	tables.SortScopes(l.scopes)
-	return (&Listing{scopes: l.scopes, sessions: l.sessions, ended: l.ended}).take(len(l.scopes), Filter{})
+	return l.tokensOf(l.sorted().first("", len(l.scopes), func(sc *logpb.Scope) bool { return sc.Leader != 0 }))
 }
 
 // Leaders returns the tokens of the first n scopes that sort after the given id, in order. It leaves out the leaders whose
-// sessions have ended. n must be positive.
+// sessions have ended.
 func (l *Listing) Leaders(after string, n int) []core.Token {
-	ids, led := tables.FirstIDs{After: after, N: n}, make([]*logpb.Scope, 0, len(l.scopes))
-	for _, sc := range l.scopes {
-		if sc.Leader != 0 && sc.Spec.Id > after && (len(l.ended) == 0 || l.leaderOf(sc).Ended == nil) {
-			led = append(led, sc)
-		}
+	return l.tokensOf(l.sorted().first(after, n, func(sc *logpb.Scope) bool { return sc.Leader != 0 && l.leaderOf(sc).Ended == nil }))
+}
+
+func (l *Listing) tokensOf(led []*logpb.Scope) (tokens []core.Token) {
+	tokens = slices.Grow(tokens, len(led))
+	for _, sc := range led {
+		tokens = append(tokens, tables.TokenOf(sc, l.leaderOf(sc)))
 	}
-	if len(led) > n { // sorting all takes long
-		for _, sc := range led {
-			ids.Add(sc.Spec.Id)
-		}
-		last := ids.Sorted()[n-1]
-		led = slices.DeleteFunc(led, func(sc *logpb.Scope) bool { return sc.Spec.Id > last })
-	}
-	return (&Listing{scopes: led, sessions: l.sessions, ended: l.ended}).Tokens()
+	return tokens
 }
 
 // take removes scopes from the listing until it has the tokens of limit leaders that pass the filter.

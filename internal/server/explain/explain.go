@@ -72,8 +72,7 @@ type explanation struct {
 	details Details
 	cordon  *controlpb.ScopeCordon
 	contest registry.Explanation
-	lastRun *logpb.Run                // nil unless the scope is a job's
-	cordons map[core.SessionID]string // for each cordoned candidate, its SessionStatus.CordonedBy
+	lastRun *logpb.Run // nil unless the scope is a job's
 }
 
 // Scope says who leads a scope, or led it at an earlier time, and why. It returns [ErrUnknownScope], or an error of the node.
@@ -83,12 +82,16 @@ func Scope(ctx context.Context, node Node, q Question) (*controlpb.ExplainScopeR
 	if e.present {
 		trail.untilNs = math.MaxInt64 // the registrar's clock may be ahead
 	}
+	var rank func() registry.Explanation
 	err := node.Read(func(g *registry.Registry, _ replica.Status) {
 		trail.lastSeq, _ = g.History().Head()
-		e.readPresent(g, node)
+		rank = e.readPresent(g, node)
 	})
 	if err != nil {
 		return nil, err
+	}
+	if rank != nil {
+		e.contest = rank()
 	}
 	if e.past, err = trail.read(ctx); err != nil {
 		return nil, err
@@ -106,27 +109,22 @@ func Scope(ctx context.Context, node Node, q Question) (*controlpb.ExplainScopeR
 	return e.proto(), nil
 }
 
-func (e *explanation) readPresent(g *registry.Registry, node Node) {
+// readPresent returns the function that ranks the candidates, or nil if they are not asked for.
+func (e *explanation) readPresent(g *registry.Registry, node Node) (rank func() registry.Explanation) {
 	job, _ := g.Job(e.scope)
 	e.lastRun, e.cordon = job.LastRun, node.Cordon(g, e.scope)
 	status, declared := g.Scope(e.scope)
 	if !declared {
-		return
+		return nil
 	}
 	e.status = status
 	if e.present {
 		one := []registry.ScopeStatus{status}
 		g.ExplainVacanciesAt(one, e.atNs)
 		e.status, e.details = one[0], node.Details(g, one[0])
-		e.contest, _ = g.Explain(e.scope, e.atNs)
-		e.cordons = map[core.SessionID]string{}
-		for _, c := range e.contest.Candidates {
-			if c.Obstacle == registry.ObstacleCordoned {
-				session, _ := g.Session(c.Session)
-				e.cordons[c.Session] = session.CordonedBy
-			}
-		}
+		rank, _ = g.Explainer(e.scope, e.atNs)
 	}
+	return rank
 }
 
 // findLeader decides who led. If the election's record is no longer kept, a later record or the registry may still say.

@@ -272,7 +272,7 @@ func (e *explanation) isAssignee(c registry.Candidate) bool {
 
 // obstacleText says why a candidate cannot be elected.
 func (e *explanation) obstacleText(c registry.Candidate) string {
-	switch by := e.cordons[c.Session]; {
+	switch by := c.CordonedBy; {
 	case by == "":
 		return DescribeObstacle(c.Obstacle)
 	case by == c.MemberID:

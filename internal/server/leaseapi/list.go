@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -138,21 +137,20 @@ func (s *Server) page(r *http.Request) (*leaseList, error) {
 			return nil, err
 		}
 	}
-	states, version, err := s.statesAt(o.selector, version)
+	states, version, err := s.statesAt(o.selector, version, after)
 	if err != nil {
 		return nil, err
 	}
 	found := &leaseList{Kind: "LeaseList", APIVersion: apiVersion, Metadata: listMeta{ResourceVersion: formatNumber(version)}, Items: []*lease{}}
-	scopes := slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(scope string) bool { return scope <= after })
-	for i, scope := range scopes {
+	for i, item := range states {
 		if o.limit > 0 && int64(len(found.Items)) == o.limit {
-			found.Metadata.Continue = base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%d %s", version, scopes[i-1]))
+			found.Metadata.Continue = base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%d %s", version, states[i-1].scope))
 			if len(o.labels)+len(o.fields) == 0 {
-				found.Metadata.RemainingItemCount = len(scopes) - i
+				found.Metadata.RemainingItemCount = len(states) - i
 			}
 			break
 		}
-		if l, err := s.show(scope, states[scope]); err != nil {
+		if l, err := s.show(item.scope, item.state); err != nil {
 			return nil, err
 		} else if o.matches(l) {
 			found.Items = append(found.Items, l)
@@ -173,8 +171,15 @@ func parseContinue(o listOptions) (version, after string, err error) {
 	return version, after, nil
 }
 
-// statesAt returns the Leases that a selector covers as they were at a version, and that version. 0 means the latest.
-func (s *Server) statesAt(sel selector, version uint64) (states map[string]*logpb.Lease, _ uint64, err error) {
+// listedState is the state of one Lease in a list.
+type listedState struct {
+	scope string
+	state *logpb.Lease
+}
+
+// statesAt returns the Leases that a selector covers as they were at a version, and that version. 0 means the latest. They are
+// sorted by scope, and follow the scope after.
+func (s *Server) statesAt(sel selector, version uint64, after string) (states []listedState, _ uint64, err error) {
 	var later []registry.LeaseChange
 	var kept bool
 	var all *registry.Listing
@@ -191,10 +196,29 @@ func (s *Server) statesAt(sel selector, version uint64) (states map[string]*logp
 	if !kept {
 		return nil, 0, expired()
 	}
-	states = all.Leases(scopePrefix + sel.namespace)
+	then := map[string]*logpb.Lease{}
 	for _, change := range slices.Backward(later) {
-		states[change.Scope] = change.Before
+		then[change.Scope] = change.Before
 	}
-	maps.DeleteFunc(states, func(scope string, state *logpb.Lease) bool { return state == nil || !sel.covers(scope) })
+	add := func(scope string, state *logpb.Lease) {
+		if state != nil && scope > after && sel.covers(scope) {
+			states = append(states, listedState{scope, state})
+		}
+	}
+	all.Sort(s.sorted.Load())
+	s.sorted.Store(all)
+	for scope, state := range all.Leases(scopePrefix+sel.namespace, after) {
+		if earlier, changed := then[scope]; changed {
+			state = earlier
+			delete(then, scope)
+		}
+		add(scope, state)
+	}
+	if len(then) > 0 { // some have been deleted since
+		for scope, state := range then {
+			add(scope, state)
+		}
+		slices.SortFunc(states, func(a, b listedState) int { return strings.Compare(a.scope, b.scope) })
+	}
 	return states, version, nil
 }

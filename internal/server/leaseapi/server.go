@@ -9,6 +9,7 @@ import (
 	"context"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -79,6 +80,7 @@ type Server struct {
 	changes     *notify.Hub
 	node        Node
 	connections connections
+	sorted      atomic.Pointer[registry.Listing] // the latest listing, which makes sorting the next one cheap
 }
 
 // New returns a server for a node.

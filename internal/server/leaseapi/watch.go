@@ -3,7 +3,6 @@ package leaseapi
 import (
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -34,7 +33,7 @@ type Watch struct {
 	request *http.Request
 	options listOptions
 
-	initial   map[string]*logpb.Lease // the Leases to report as added, or nil
+	initial   []listedState // the Leases to report as added, or nil
 	bookmarks bool
 	version   uint64 // of the last change that was examined
 	lines     []byte // events that were not sent yet
@@ -64,7 +63,7 @@ func (s *Server) Watch(r *http.Request) (w *Watch, err error) {
 		return nil, err
 	}
 	defer bulk.Release(r.Context())
-	if w.initial, w.version, err = s.statesAt(w.options.selector, 0); !initial {
+	if w.initial, w.version, err = s.statesAt(w.options.selector, 0, ""); !initial {
 		w.initial = nil
 	}
 	return w, err
@@ -151,12 +150,12 @@ func (w *Watch) recordCandidate(ctx context.Context) {
 }
 
 func (w *Watch) sendInitial(ctx context.Context, heartbeat time.Duration, send func([]byte) error) error {
-	for scopes := range slices.Chunk(slices.Sorted(maps.Keys(w.initial)), watchBatch) {
+	for batch := range slices.Chunk(w.initial, watchBatch) {
 		if err := w.acquire(ctx, heartbeat, send); err != nil || ctx.Err() != nil {
 			return err
 		}
-		for _, scope := range scopes {
-			if l, err := w.selected(scope, w.initial[scope]); err != nil {
+		for _, item := range batch {
+			if l, err := w.selected(item.scope, item.state); err != nil {
 				return err
 			} else if l != nil {
 				w.add("ADDED", present(w.request, l))

@@ -154,7 +154,7 @@ func (s *Server) assignments(r *controlpb.ListAssignmentsRequest, p part, answer
 		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string {
 			scopes := g.List()
 			return func(after string, n int) []string {
-				return scopes.Assigned(registry.AssignmentQuery{Pattern: r.GetScope(), After: after, Limit: n, Unmet: r.GetUnmet()})
+				return sorted(scopes, &s.sortedScopes).Assigned(registry.AssignmentQuery{Pattern: r.GetScope(), After: after, Limit: n, Unmet: r.GetUnmet()})
 			}
 		})
 	}

@@ -82,7 +82,10 @@ func (s *Server) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*c
 func (s *Server) readJobs(scope string, p part, answer *controlpb.ListJobsResponse) (listed []*controlpb.Job, next *string, err error) {
 	sel := selection{ids: []string{scope}}
 	if scope == "" {
-		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string { return g.ListJobs().Scopes })
+		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string {
+			all := g.ListJobs()
+			return func(after string, n int) []string { return sorted(all, &s.sortedJobs).Scopes(after, n) }
+		})
 	}
 	found, histories := make([]registry.JobStatus, 0, len(sel.ids)), make([]registry.JobHistory, 0, len(sel.ids))
 	err = inSlices(s.Read, sel.items(p, &answer.Revision), func(g *registry.Registry) func(string) int {

@@ -103,7 +103,7 @@ func (grpcCall) Method() string { return "/test" }
 // A list that is too long for one read of the registry is still complete, and so are the scopes of a session.
 func TestLongListsAreComplete(t *testing.T) {
 	t.Parallel()
-	const scopes = service.MaxPart + 50
+	const scopes = core.MaxLeads + 50
 	g := leading(t, scopes, nil)
 	s := service.New(service.Options{Source: still{g: g}})
 	answer, err := s.ListScopes(t.Context(), &controlpb.ListScopesRequest{})

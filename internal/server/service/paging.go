@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -17,8 +18,8 @@ const (
 	// A page has at most maxPage items and about pageBytes, encoded.
 	maxPage   = 1000
 	pageBytes = 2 << 20
-	// MaxPart is how many items of a complete list are read before its size is checked, if the size of the response is limited.
-	MaxPart = 16_384
+	// maxPart is how many items of a complete list are read before its size is checked, if the size of the response is limited.
+	maxPart = 4096
 	// grpcMessageBytes is the largest message that gRPC clients accept by default.
 	grpcMessageBytes = 4 << 20
 )
@@ -77,7 +78,7 @@ func list[M proto.Message](ctx context.Context, r listRequest, answer proto.Mess
 func readAll[M proto.Message](ctx context.Context, answer proto.Message, maxBytes int, read readPart[M]) (all []M, fits bool, err error) {
 	size, limited, p := 0, maxBytes < math.MaxInt, part{size: core.MaxScopes, first: true}
 	if limited {
-		p.size = MaxPart
+		p.size = maxPart
 	}
 	for ; ; p.first = false {
 		items, next, err := read(p)
@@ -103,4 +104,14 @@ func pageOf[ID any](ids []ID, size int) (page []ID, next *string) {
 		return ids, nil
 	}
 	return ids[:size], new(fmt.Sprint(ids[size-1]))
+}
+
+// sorted sorts a listing with the help of the previous one, so that a page costs little more in a long list than in a short one.
+func sorted[L any, P interface {
+	*L
+	Sort(earlier *L)
+}](listing P, previous *atomic.Pointer[L]) P {
+	listing.Sort(previous.Load())
+	previous.Store(listing)
+	return listing
 }

@@ -95,7 +95,7 @@ func (s *Server) leaders(scope string, p part, answer *controlpb.ListLeadersResp
 	case err != nil:
 		return nil, nil, err
 	case all != nil:
-		if found = all.Leaders(p.after, p.size+1); len(found) > p.size {
+		if found = sorted(all, &s.sortedScopes).Leaders(p.after, p.size+1); len(found) > p.size {
 			found, next = found[:p.size], new(found[p.size-1].Scope)
 		}
 	case one.Spec == nil:
@@ -134,7 +134,7 @@ func (s *Server) scopes(scope string, p part, answer *controlpb.ListScopesRespon
 	if scope == "" {
 		sel = s.selectPart(p, func(g *registry.Registry) func(string, int) []string {
 			all := g.List()
-			return func(after string, n int) []string { return all.IDs(after, n, false) }
+			return func(after string, n int) []string { return sorted(all, &s.sortedScopes).IDs(after, n, false) }
 		})
 	}
 	size := min(len(sel.ids), MaxSlice)

@@ -30,8 +30,11 @@ func (q queries) copies() {
 		q.answer("Census.LedBy", c.LedBy([]core.SessionID{id}, 2)[0], q.g.LedBy(id, 2))
 		q.answer("FirstLedBy", q.g.FirstLedBy(id, func(*logpb.ScopeSpec) bool { return true }).GetId(), strings.Join(q.g.LedBy(id, 1), ""))
 	}
+	earlier, listing := q.g.List(), q.g.List()
+	earlier.Sort(nil)
+	listing.Sort(earlier)
 	var leaders []string
-	for _, t := range q.g.List().Leaders("", 2) {
+	for _, t := range listing.Leaders("", 2) {
 		leaders = append(leaders, t.Scope)
 	}
 	live := func(sc *logpb.Scope) bool {

@@ -69,7 +69,7 @@ func TestExplainListsEveryCandidate(t *testing.T) {
 		{Session: 1, MemberID: "leader", Process: "session-1", Leads: 1, Leader: true},
 		{Session: 4, MemberID: "better", Process: "p", Priority: 1, Basis: core.BasisPriority, Ahead: true},
 		{Session: 3, MemberID: "worse", Process: "session-3", Priority: -1, Basis: core.BasisPriority},
-		{Session: 2, MemberID: "cordoned", Process: "session-2", Priority: -3, Obstacle: registry.ObstacleCordoned},
+		{Session: 2, MemberID: "cordoned", Process: "session-2", Priority: -3, Obstacle: registry.ObstacleCordoned, CordonedBy: "cordoned"},
 	}
 	if e, _ := s.Reg.Explain("s", int64(s.Wall)); !slices.Equal(e.Candidates, want) || e.Stays != registry.ObstacleHeld {
 		t.Errorf("got %+v\nwant %+v", e, want)
