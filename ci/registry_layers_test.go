@@ -34,6 +34,7 @@ var harmlessWrites = map[string]string{
 	"tables.Tables.SplitBrainRecord":      "it builds a new record",
 	"registry.Census.indexCandidacies":    "it builds its own index",
 	"registry.Registry.barredCandidacies": "it builds its own index",
+	"registry.censusIndex.turnTo":         "it changes the census's own description of a scope",
 	"registry.Census.whyVacant":           "it changes the census's own description of a scope",
 	"registry.asVacant":                   "it changes its own copy of a scope",
 	"registry.completeNode":               "it changes a command before that is proposed",

@@ -6,7 +6,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry/internal/election"
-	"github.com/omnirelay/leadership/core/registry/internal/rule"
 	"github.com/omnirelay/leadership/core/registry/internal/tables"
 )
 
@@ -98,7 +97,7 @@ type fitness struct {
 }
 
 func (g *Registry) fitnessOf(s *session, wallNs int64) fitness {
-	limited, shards := s.Capacity > 0 && g.m.Follows(rule.ShardCapacities), s.Shards+g.m.Incoming[s.Id]
+	limited, shards := s.Capacity > 0, s.Shards+g.m.Incoming[s.Id]
 	f := fitness{
 		full:         len(s.Leads) >= g.m.MaxLeads,
 		atCapacity:   limited && shards >= s.Capacity,

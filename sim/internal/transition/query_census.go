@@ -16,7 +16,7 @@ const copiesEvery = 16
 // copies checks the answers that the server computes after it has released the registry.
 func (q queries) copies() {
 	a := q.After
-	if a.Revision%copiesEvery != 0 {
+	if a.Revision%copiesEvery != 0 || a.RulesVersion != registry.ProtocolVersion { // nothing is served under earlier rules
 		return
 	}
 	c := q.g.Census(q.WallNs)
