@@ -29,7 +29,7 @@ func NewWaker(ring func(), poll time.Duration) *Waker { return machine.join(ring
 // InRealTime reports whether the caller runs outside the virtual time of [testing/synctest], which has no monotonic reading.
 func InRealTime() bool {
 	now := time.Now()
-	return now != now.Round(0) //nolint:revive,staticcheck // Equal would ignore that reading
+	return now != now.Round(0) //nolint:revive // Equal would ignore that reading
 }
 
 // At replaces the time.
