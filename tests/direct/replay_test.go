@@ -30,7 +30,7 @@ func TestAFewEntriesWithManyRecordsAreReplacedByASnapshot(t *testing.T) {
 		if err != nil {
 			d.Fatal(err)
 		}
-		defer reader.Close()
+		defer func() { _ = reader.Close() }()
 		poll.Until(d, "a snapshot for a new copy", func() bool {
 			return reader.Do(d.Context(), &store.Call{Fetch: &store.Fetch{MaxBytes: 1}}).Snapshot != nil
 		})
