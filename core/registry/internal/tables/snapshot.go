@@ -5,12 +5,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -32,30 +32,24 @@ func (g *Tables) Snapshot() *logpb.State {
 
 // ShallowClone copies a message with its maps, and the messages in these. Lists, messages and other
 // fields are shared, because the registry replaces them and never modifies them.
-func ShallowClone[M proto.Message](m M) M { return cloneFields(reflect.ValueOf(m)).Interface().(M) }
-
-// cloneFields copies the struct behind a pointer, without the private fields of package proto. It is several times as fast as protoreflect.
-func cloneFields(message reflect.Value) reflect.Value {
-	clone := reflect.New(message.Type().Elem())
-	if message.IsNil() {
-		return clone
-	}
-	for i := range clone.Elem().NumField() {
-		switch from, to := message.Elem().Field(i), clone.Elem().Field(i); {
-		case !to.CanSet(), (from.Kind() == reflect.Map || from.Kind() == reflect.Slice) && from.Len() == 0:
-		case from.Kind() == reflect.Map:
-			to.Set(reflect.MakeMapWithSize(from.Type(), from.Len()))
-			for key, value := range from.Seq2() {
-				if value.Kind() == reflect.Pointer {
-					value = cloneFields(value)
-				}
-				to.SetMapIndex(key, value)
-			}
-		default:
-			to.Set(from)
+func ShallowClone[M proto.Message](m M) M {
+	to := m.ProtoReflect().New()
+	m.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		if !f.IsMap() {
+			to.Set(f, v)
+			return true
 		}
-	}
-	return clone
+		entries := to.Mutable(f).Map()
+		v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
+			if f.MapValue().Message() != nil {
+				v = protoreflect.ValueOfMessage(ShallowClone(v.Message().Interface()).ProtoReflect())
+			}
+			entries.Set(k, v)
+			return true
+		})
+		return true
+	})
+	return to.Interface().(M)
 }
 
 // makeMaps allocates the maps of a decoded message, since empty maps are not encoded.
