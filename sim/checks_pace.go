@@ -29,6 +29,8 @@ type pacing struct {
 	cutFrom core.NodeID
 	cutIn   uint64
 	cutAt   core.Time // the latest break of any link
+	// breaks holds, for each link, the first and the latest of its breaks that followed each other within an election timeout.
+	breaks map[core.NodeID][2]core.Time
 }
 
 // openPromise is a registrar's promise after which nothing else has come from that node.
@@ -101,10 +103,19 @@ func (m *monitor) checkFreeToVote() {
 	}
 }
 
-// tookBrokenLink notes that a voter must give up its registrar at once. It may ignore a link that keeps breaking.
+// tookBrokenLink notes that a voter must give up its registrar at once. It may ignore a link that has kept breaking for an
+// election timeout.
 func (m *monitor) tookBrokenLink(to core.NodeID) {
 	p, s := &m.pacing, &m.status
-	if to == s.Registrar && !s.Recovering && !m.config.Store && m.w.scenario.Spares == 0 && m.now.Sub(p.cutAt) > m.config.ElectionTimeout {
+	if p.breaks == nil {
+		p.breaks = map[core.NodeID][2]core.Time{}
+	}
+	series, known := p.breaks[to]
+	if !known || m.now.Sub(series[1]) > m.config.ElectionTimeout {
+		series[0] = m.now
+	}
+	p.breaks[to] = [2]core.Time{series[0], m.now}
+	if to == s.Registrar && !s.Recovering && !m.config.Store && m.w.scenario.Spares == 0 && m.now.Sub(series[0]) < m.config.ElectionTimeout {
 		p.cutFrom, p.cutIn = to, s.RaftTerm
 	}
 	p.cutAt = m.now

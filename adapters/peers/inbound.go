@@ -145,13 +145,22 @@ func (p *Peers) enter(n Node, conn net.Conn, fallbacks ...string) error {
 	return nil
 }
 
+// leave reports the end of a node's last connection. The outbound side may have noticed a death sooner, but a message that is
+// delivered after its report would look like a sign of life.
 func (p *Peers) leave(from core.NodeID, conn net.Conn) {
+	if p.forget(from, conn) && p.ctx.Err() == nil {
+		p.o.Unreachable(from)
+	}
+}
+
+func (p *Peers) forget(from core.NodeID, conn net.Conn) (wasLast bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.inbound[from] = slices.DeleteFunc(p.inbound[from], func(c net.Conn) bool { return c == conn })
 	if out := p.outbound[from]; out != nil && len(p.inbound[from]) == 0 {
 		out.route.dropFallbacks()
 	}
+	return len(p.inbound[from]) == 0
 }
 
 // receive delivers what arrives, up to the first error.

@@ -60,7 +60,8 @@ type Options struct {
 	// goroutines and must not block.
 	Deliver func(...corelog.Message)
 	// Unreachable tells that messages to a node were dropped: its connection is down, or it takes them too
-	// slowly. It is repeated while that lasts, at most every 50 ms.
+	// slowly. It is repeated while that lasts, at most every 50 ms. It is also called after the last message of a
+	// node whose connections to this one have ended.
 	Unreachable func(core.NodeID)
 	// Removed tells that another node refuses this one because it was removed from the cluster.
 	Removed func()

@@ -21,10 +21,12 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
+	"github.com/omnirelay/leadership/wire/nodewire"
 )
 
 func TestThreeNodesExchange(t *testing.T) {
@@ -93,6 +95,32 @@ func TestASilentPeerIsReportedUnreachable(t *testing.T) {
 		nodes[0].peers.Send([]corelog.Message{nodes[0].ack(2, 1)})
 		if id := receive(t, nodes[0].unreachable); id != 2 {
 			t.Fatalf("node %d was reported", id)
+		}
+	})
+}
+
+// A follower campaigns when it is told of the registrar's end, and would take a later message for a sign of life.
+func TestAPeersEndIsReportedAfterItsLastMessage(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		a := authority(t, testCluster)
+		stays := w.openNode(a, "stays")
+		conn := w.dial(stays.addr, load(t, nodeFiles(t, a, "dies")).Client("stays", protocol))
+		dies := registry.NodeIDOf("dies") // it announces no address, so no attempt to reach it fails
+		last, err := nodewire.EncodeMessage(&corelog.Message{From: dies, To: stays.id, Conn: 7, Ack: &core.Ack{Session: 1, Number: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range []proto.Message{hello(testCluster, uint64(dies), uint64(stays.id)), last} {
+			if _, err := protodelim.MarshalTo(conn, m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := errors.Join(readAnswer(bufio.NewReader(conn)), conn.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if id := receive(t, stays.unreachable); id != dies || len(stays.inbox) != 1 {
+			t.Errorf("node %d was reported after %d messages", id, len(stays.inbox))
 		}
 	})
 }

@@ -166,12 +166,11 @@ func (l *Log) takePromise(from core.NodeID) (taken promise) {
 func (l *Log) heardRegistrar(m *log.Message) {
 	now, c, p := l.env.Now, &l.env.Config, &l.pace
 	l.yield, l.confirmedAt = yielding{}, now
-	if now < l.timer.IgnoreUntil && m.Raft.GetTerm() == l.lostTerm {
+	if l.doubts(m.Raft) {
 		return
 	}
-	l.timer.IgnoreUntil = core.MinTime
 	l.timer.Heard(now)
-	l.earlyPreVote, l.awaitsTurn = nil, true
+	l.awaitsTurn = true
 	if p.promised.from != 0 {
 		p.former, p.promised = p.promised, promise{}
 	}

@@ -110,6 +110,7 @@ func (l *Log) Advance() (p log.Progress, err error) {
 	if l.recovery != nil && l.recovery.repairing {
 		l.recovery = nil
 	}
+	l.overtakeRival()
 	p.Lead = l.Lead()
 	for _, e := range rd.CommittedEntries {
 		committed, err := l.committed(e)
