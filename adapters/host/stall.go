@@ -72,7 +72,7 @@ func (h *Host) stall() string {
 func (h *Host) currentStatus() replica.Status {
 	s := h.replica.Status()
 	if why := h.stall(); why != "" && h.replica.Err() == nil {
-		s.Ready, s.Registrar, s.IsRegistrar, s.TermOpen, s.Nodes = false, 0, false, false, nil
+		s.Ready, s.Registrar, s.IsRegistrar, s.TermOpen, s.Nodes, s.ElectionWait = false, 0, false, false, nil, 0
 		if !s.Recovering { // that reason has its own runbook
 			s.NotReadyReason = why
 		}

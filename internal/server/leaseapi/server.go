@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/server/notify"
+	"github.com/omnirelay/leadership/internal/server/stream"
 )
 
 const (
@@ -111,16 +112,11 @@ func (s *Server) Answer(r *http.Request, body []byte) (*Response, error) {
 }
 
 // read calls f with the node's copy of the registry, unless that may be stale without bound.
-func (s *Server) read(f func(g *registry.Registry)) (err error) {
-	s.node.View(func(g *registry.Registry, status replica.Status) {
-		if err = status.Doubt(); err == nil {
-			f(g)
-		}
-	})
-	return err
+func (s *Server) read(f func(g *registry.Registry)) error {
+	return stream.Read(s.node, func(g *registry.Registry, _ replica.Status) { f(g) })
 }
 
-// catchUp makes the next read linearizable. It fails at once on a node that is cut off.
+// catchUp makes the next read linearizable. On a node that is cut off, it fails without waiting for a registrar.
 func (s *Server) catchUp(ctx context.Context) error {
 	if err := s.read(func(*registry.Registry) {}); err != nil {
 		return err

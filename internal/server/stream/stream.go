@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 )
 
 // batch bounds what one look at the registry takes and one send covers.
@@ -20,10 +19,7 @@ const DefaultHeartbeat = 5 * time.Second
 
 // Source is the node whose events are told.
 type Source interface {
-	// View calls f with the registry and the status of now, under a read lock; f is quick.
-	View(f func(g *registry.Registry, s replica.Status))
-	// Changed is closed at the next change of either.
-	Changed() <-chan struct{}
+	Copy
 	// CheckCursor starts a stream over whose cursor lies ahead of all that there is.
 	CheckCursor(ctx context.Context, sub *registry.Subscription)
 	// Poll takes what follows in a stream; again is how long to wait for more if nothing changes before.
@@ -112,15 +108,4 @@ func checkCursor(ctx context.Context, from Source, sub *registry.Subscription, w
 			}
 		}
 	}
-}
-
-// Doubt says why a node cannot vouch for its copy; nil: it can.
-func Doubt(node Source) (err error) {
-	if loop, ok := node.(interface{ Stalled() error }); ok { // View may wait for a loop that is blocked
-		if err := loop.Stalled(); err != nil {
-			return err
-		}
-	}
-	node.View(func(_ *registry.Registry, s replica.Status) { err = s.Doubt() })
-	return err
 }

@@ -15,7 +15,7 @@ func (s *Server) takePlace(caller access.Caller, r *Subscriber) error {
 			return err
 		}
 	}
-	switch err := stream.Doubt(s.o.Source); {
+	switch err := stream.DoubtAfterElection(s.o.Source); {
 	case err != nil && !r.Patient:
 		return err
 	case s.o.Life.Err() != nil:
