@@ -24,8 +24,9 @@
 //
 // # Detecting dead peers
 //
-// Over TCP, a client notices a dead server process at once. Over QUIC, it notices after [ChannelOptions.DeadAfter], or
-// when a restarted server sends a stateless reset. If that is too slow, lower DeadAfter, or try another node when an
+// Over TCP, a client notices a dead server process at once. Over QUIC, a call that waits for its answer notices after
+// 25 ms and three round trips at best, unless ICMP is filtered. Otherwise the client notices after [ChannelOptions.DeadAfter],
+// or when a restarted server sends a stateless reset. If that is too slow, lower DeadAfter, or try another node when an
 // answer is late. If [AddressesHeader] has named the address and it still accepts a TCP connection, the server is slow
 // rather than dead, and gets almost three times as long.
 //

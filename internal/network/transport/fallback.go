@@ -84,7 +84,7 @@ func (p *quicPath) doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conn != nil && p.conn.Context().Err() == nil {
-		p.conn.doubtedAt = p.conn.stats().PacketsReceived
+		p.conn.doubtedAt = p.conn.quic.ConnectionStats().PacketsReceived
 		return
 	}
 	if p.failures == 0 {
