@@ -26,6 +26,7 @@ var rows = []row{
 	{"handover", "the time from a resignation until the successor acts", handover},
 	{"elections", "first elections and handovers with 1, 64 and 512 in flight", elections},
 	{"registrar", "the Raft leader is killed or its host vanishes, together with the leader of a scope", registrarFails},
+	{"kills", "the Raft leader is killed 50 times, while reads and commands go to every node", kills},
 	{"short", "nodes are lost and leaders paused while members have a TTL of 200 ms", shortLeases},
 	{"failover", "a leader's process is killed or paused, its host is gone or cut off", failover},
 	{"witnessed", "a leader is killed and a witness reports it, beside a PostgreSQL advisory lock", witnessed},

@@ -57,6 +57,13 @@ func (m *machineLog) between(from, to time.Time) string {
 		100*busyBetween(first, last), processPaused, ms(longest[processPaused]), diskStalled, ms(longest[diskStalled]))
 }
 
+// explainDelay remarks on the state of the machine during a sample that should have taken milliseconds, and has not.
+func (b *bench) explainDelay(system string, began, ended time.Time) {
+	if took := ended.Sub(began); took > notablePause {
+		b.report.remark(b.report.row, fmt.Sprintf("%s took %.0f ms: %s", system, ms(took), b.machine.between(began, ended)))
+	}
+}
+
 // watchPauses remarks on a row if the machine stops this process or stalls the disk. Both can cost a lease without any fault.
 func (b *bench) watchPauses() {
 	file := value(os.Create(filepath.Join(b.dir, "pauses")))

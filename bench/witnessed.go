@@ -30,12 +30,14 @@ func witnessed(b *bench) {
 	if server := b.startStore(storeserver.Postgres); server != nil {
 		kills = append(kills, b.killLockHolder(server))
 	}
+	b.watchPauses()
 	for round := range b.times(100, 5) {
 		for _, kill := range kills {
 			kill(round)
 		}
 	}
 	b.cleanUp()
+	b.watchPauses()
 	for _, s := range b.recommended() {
 		if s.omnirelay != "" {
 			b.killNodes(s)
@@ -50,7 +52,12 @@ func (b *bench) timeKill(system string, leader *process, successor member, scope
 	rest()
 	began := time.Now()
 	leader.Kill()
-	b.replaced(system, killedFigure, began, next("the successor", stands.acts[0]))
+	b.succeeded(system, began, next("the successor", stands.acts[0]))
+}
+
+func (b *bench) succeeded(system string, killed, acts time.Time) {
+	b.replaced(system, killedFigure, killed, acts)
+	b.explainDelay(system, killed, acts)
 }
 
 func (b *bench) killSDK(s *system, c *oursCluster, successor member) func(round int) {

@@ -27,7 +27,7 @@ func (b *bench) killNodes(s *system) {
 		rest()
 		began := time.Now()
 		c.processes[victim].Kill()
-		b.replaced(system, killedFigure, began, next("the successor", elections))
+		b.succeeded(system, began, next("the successor", elections))
 		stop()
 		c.processes[victim].start()
 		c.awaitReady()
