@@ -28,7 +28,7 @@ async function pass(ms) {
 const calls = [], last = verb => calls.findLast(call => call.path.endsWith(verb))
 Connection.prototype.send = function ({ path, body: request }, signal) {
   return new Promise(resolve => {
-    const answer = (body, status = 200) => resolve({ status, header() {}, body: Readable.from([JSON.stringify(body)]) })
+    const answer = (body, status = 200) => resolve({ status, header() {}, body: JSON.stringify(body) })
     calls.push({ path, request: { ...request }, via: this, answer, resolve, signal })
   })
 }
@@ -84,15 +84,15 @@ const scenarios = {
   },
 
   async idle() {
-    const { session } = await open(), { setTimeout } = globalThis
-    let wakes = 0
-    globalThis.setTimeout = (expired, ms) => setTimeout(() => ++wakes && expired(), ms)
+    const { session } = await open(), timers = mock.method(globalThis, 'setTimeout').mock
     calls.length = 0
     while (time < 195) { // before it connects to the next node
       last('keepalive')?.answer({ lease: '0.18s' })
       await pass(1)
     }
-    assert.deepEqual([calls.length, wakes, session.valid()], [4, 3, true]) // the first timer is older than the count
+    // Node.js wakes even for a cancelled timer, unless that has kept the process alive, as the timeout of a keepalive does.
+    assert.deepEqual([calls.length, session.valid()], [4, true])
+    assert.deepEqual(timers.calls.map(call => call.arguments[1]), Array(4).fill([100, 40]).flat())
   },
 
   // The last interval of 40 ms is left for the work to stop.
