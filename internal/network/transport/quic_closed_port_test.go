@@ -17,11 +17,11 @@ func TestACallOverHTTP3NoticesAKilledServer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			ports := s.listen()
-			defer ports.TCP.Close()
+			defer func() { _ = ports.TCP.Close() }()
 			s.grpc = NewGRPCFront(s.options(Limits{IdleTimeout: 8 * time.Hour}))
 			testpb.RegisterTestServiceServer(s.grpc.Server(), &testService{unary: func(ctx context.Context, r *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
 				if r.GetFillUsername() {
-					time.AfterFunc(2*maxAckDelay, func() { ports.UDP.Close() }) // the request has been acknowledged by then
+					time.AfterFunc(2*maxAckDelay, func() { _ = ports.UDP.Close() }) // the request has been acknowledged by then
 					<-ctx.Done()
 				}
 				return tellsProtocol(ctx, r)
@@ -31,7 +31,7 @@ func TestACallOverHTTP3NoticesAKilledServer(t *testing.T) {
 			c := s.channel(func(o *ChannelOptions) { o.Prefer, o.DeadAfter = OnlyHTTP3, 9*time.Hour })
 			protocolOf(t, c)
 			if !duringCall {
-				ports.UDP.Close()
+				_ = ports.UDP.Close()
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
@@ -47,7 +47,7 @@ func TestASilentPortIsNotClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	defer func() { _ = silent.Close() }()
 	if portIsClosed(silent.LocalAddr(), maxAckDelay) {
 		t.Error("a server that does not answer counts as dead")
 	}
