@@ -32,36 +32,22 @@ func idleLeader(t *testing.T, change func(*Options)) *Client {
 	return c
 }
 
-// In a busy program the kernel's timer is late, and so are the answers.
-func TestTheGoTimerRingsInTimeForARenewalAndPunctuallyForAllElse(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		const ms = time.Millisecond
-		c := idleLeader(t, func(o *Options) { o.TTL = 2 * time.Second })
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		s, now := c.session, c.clock.Now()
-		planned, alignAt := s.planned, s.alignAt
-		defer func() { s.planned, s.alignAt = planned, alignAt }()
-		end := core.Time(s.own.until.Load())
-		for _, step := range []struct {
-			renews              bool
-			left, slowest, want time.Duration // left: from the planned turn until the contexts end
-		}{
-			{true, time.Second, 0, time.Second},
-			{true, time.Second, 100 * ms, 800 * ms},
-			{true, time.Second, 600 * ms, 0},
-			{true, -time.Second, 0, 0},
-			{false, time.Second, 0, 0},
-		} {
-			if s.planned, s.alignAt = end.Add(-step.left), core.Never; step.renews {
-				s.alignAt = s.planned
+// In a busy program the kernel's timer is late.
+func TestTheGoTimerRingsSoonAfterARenewalIsDueAndPunctuallyForAllElse(t *testing.T) {
+	for ttl, want := range map[time.Duration]time.Duration{time.Second: 10 * time.Millisecond, 10 * time.Second: maxSpare} {
+		virtual.Run(t, ttl.String(), func(t *testing.T) {
+			c := idleLeader(t, func(o *Options) { o.TTL = ttl })
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			s, alignAt := c.session, c.session.alignAt
+			defer func() { s.alignAt = alignAt }()
+			s.alignAt = s.planned
+			renewal := s.spare()
+			if s.alignAt = core.Never; renewal != want || s.spare() != 0 {
+				t.Errorf("the loop may oversleep a renewal by %v, and another turn by %v", renewal, s.spare())
 			}
-			s.uplink.(*uplink).slowest.Store(int64(step.slowest))
-			if got := s.spare(now); got != step.want {
-				t.Errorf("%+v: the loop may oversleep by %v", step, got)
-			}
-		}
-	})
+		})
+	}
 }
 
 // Each goroutine that works on the member reads the clock first.

@@ -43,7 +43,6 @@ type carrier interface {
 	send(core.Time, core.MemberMessage)
 	watch(now core.Time) (next core.Time)
 	offerTurn() (taken bool) // mu is not held
-	slowestAnswer() time.Duration
 	noteLostSession()
 }
 

@@ -54,13 +54,11 @@ func (o *Options) deadAfter() time.Duration {
 	return max(transport.DefaultDeadAfter, o.attachWithin()/4)
 }
 
-func (u *uplink) slowestAnswer() time.Duration { return time.Duration(u.slowest.Load()) }
-
 // patience is how long a node may take to answer before another is called: TTL/5, at most 1 s, and
 // more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
 // do, and one more connection costs them more than many answers.
 func (u *uplink) patience() time.Duration {
-	slowest := u.slowestAnswer()
+	slowest := time.Duration(u.slowest.Load())
 	if u.ttl() < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
 		return min(max(u.ttl()/5, slowest*3/2), u.ttl()*2/5)
 	}
