@@ -11,13 +11,13 @@ import (
 type order[M comparable] struct {
 	items     []M
 	id        func(M) string
-	positions []int32 // in items
+	positions []int32 // in items; later orders may share it
 }
 
 // newOrder sorts items. The registry keeps an item at its position for as long as it can, so newOrder reads only the ids of the
 // items that differ from those of an earlier order. That may be nil, or come from any other list.
 func newOrder[M comparable](items []M, id func(M) string, earlier *order[M]) *order[M] {
-	o := &order[M]{items: items, id: id, positions: make([]int32, 0, len(items))}
+	o := &order[M]{items: items, id: id}
 	if earlier == nil {
 		earlier = &order[M]{}
 	}
@@ -30,8 +30,13 @@ func newOrder[M comparable](items []M, id func(M) string, earlier *order[M]) *or
 			added = append(added, int32(i))
 		}
 	}
+	if len(added) == 0 && len(items) == len(earlier.items) { // as for most pages of a list
+		o.positions = earlier.positions
+		return o
+	}
 	slices.SortFunc(added, func(a, b int32) int { return strings.Compare(id(items[a]), id(items[b])) })
 
+	o.positions = make([]int32, 0, len(items))
 	left := earlier.positions
 	keep := func(n int) {
 		for _, at := range left[:n] {
