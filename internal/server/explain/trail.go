@@ -10,11 +10,8 @@ import (
 	"github.com/omnirelay/leadership/internal/storage/auditquery"
 )
 
-// One explanation searches at most maxTrailPages pages of the audit trail, each with up to trailPage records.
-const (
-	maxTrailPages = 256
-	trailPage     = 64
-)
+// maxTrailPages is how often one explanation continues a search of the audit trail that has stopped without a result.
+const maxTrailPages = 256
 
 // scopePast is what the audit trail says about a scope at one time. A turning point is a record that begins or ends a
 // leadership, or that declares or removes the scope.
@@ -69,6 +66,9 @@ func (t *scopeTrail) read(ctx context.Context) (p scopePast, err error) {
 	if p.missing != "" && p.before != nil && p.before.Term+1 != p.latest.Term {
 		p.before = nil // it belongs to an earlier leadership
 	}
+	if t.untilNs == math.MaxInt64 { // nothing follows the present
+		return p, nil
+	}
 	ahead := auditquery.Query{Scope: t.scope, Before: t.lastSeq + 1, SinceNs: t.untilNs, UntilNs: math.MaxInt64}
 	next, err := t.first(ctx, ahead, isTurningPoint)
 	if p.later = next != nil; core.EventKind(next.GetKind()).EndsLeadership() {
@@ -82,17 +82,18 @@ func isLeaderless(r *core.Record) bool {
 	return isTurningPoint(r) && core.EventKind(r.Kind) != core.EventElected
 }
 
-// first returns the first wanted record that q finds. It returns nil if there is none, or if the search takes too long.
+// first returns the first wanted record that q finds; a nil function wants all. It returns nil if there is none, or if the
+// search takes too long. It asks for one record, so that the search reads no further.
 func (t *scopeTrail) first(ctx context.Context, q auditquery.Query, wanted func(*core.Record) bool) (*core.Record, error) {
-	for q.Limit = trailPage; t.pages < maxTrailPages; t.pages++ {
+	for q.Wanted, q.Limit = wanted, 1; t.pages < maxTrailPages; t.pages++ {
 		page, extent, err := t.node.SearchAudit(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		t.extent = extent
-		switch i := slices.IndexFunc(page.Records, wanted); {
-		case i >= 0:
-			return page.Records[i], nil
+		switch {
+		case len(page.Records) > 0:
+			return page.Records[0], nil
 		case page.StoppedAt == 0:
 			return nil, nil
 		case q.Descending:
@@ -124,7 +125,7 @@ func (t *scopeTrail) missingSince(ctx context.Context, oldest *core.Record) (str
 	// The times of missing records are unknown. The gap is harmless only if a record before it is already too late.
 	gap := t.extent.Gaps[i]
 	q := auditquery.Query{Before: gap.First, SinceNs: math.MinInt64, UntilNs: math.MaxInt64, Descending: true}
-	last, err := t.first(ctx, q, func(*core.Record) bool { return true })
+	last, err := t.first(ctx, q, nil)
 	if err != nil || last != nil && last.WallNs >= t.untilNs {
 		return "", err
 	}

@@ -111,6 +111,27 @@ func TestAnExplanationSaysWhatTheTrailLacks(t *testing.T) {
 	})
 }
 
+func TestAnExplanationSearchesNoFurtherThanItNeeds(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		stored := &apitest.Trail{}
+		st := newSite(t, func(o *service.Options) { o.Audit, o.Window = stored, time.Minute })
+		st.node.Declare("quiet")
+		st.node.Overrun()
+		st.node.View(func(g *registry.Registry, _ replica.Status) {
+			stored.Records = []*core.Record{{Seq: g.History().First().Seq - 1}}
+		})
+		st.explainsNow("quiet")
+		if n := stored.Searches.Swap(0); n != 1 {
+			t.Errorf("%d searches of the stored trail for a scope without records, want 1", n)
+		}
+		st.node.Declare("recent")
+		st.explainsNow("recent")
+		if n := stored.Searches.Load(); n != 0 {
+			t.Errorf("%d searches of the stored trail for a scope whose records are in memory", n)
+		}
+	})
+}
+
 func TestManyCandidatesAreExplainedInAFewSentences(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		st := newSite(t)

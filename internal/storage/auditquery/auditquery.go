@@ -51,6 +51,8 @@ type Query struct {
 	NamedSession uint64
 	// RunResults, unless empty, selects the records that end a run of a job with one of these results.
 	RunResults []string
+	// Wanted, unless nil, is a further condition. No index helps with it.
+	Wanted func(*core.Record) bool
 	// Descending searches from the newest record to the oldest.
 	Descending bool
 	// Limit is the maximum number of records, at least 1.
@@ -77,7 +79,8 @@ func (q *Query) Matches(r *core.Record) bool {
 		(q.CorrelationID == "" || q.CorrelationID == r.CorrelationId) &&
 		(q.NamedSession == 0 || q.NamedSession == r.Session && !HasOnlySession(r)) &&
 		(q.Process == "" || q.matchesProcess(r)) &&
-		(len(q.RunResults) == 0 || slices.Contains(q.RunResults, core.DetailsOf(r).Run.Result))
+		(len(q.RunResults) == 0 || slices.Contains(q.RunResults, core.DetailsOf(r).Run.Result)) &&
+		(q.Wanted == nil || q.Wanted(r))
 }
 
 func (q *Query) matchesProcess(r *core.Record) bool {

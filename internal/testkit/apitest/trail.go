@@ -3,6 +3,7 @@ package apitest
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/storage/auditquery"
@@ -10,8 +11,9 @@ import (
 
 // Trail is a stored audit trail that examines at most 500 records in one search.
 type Trail struct {
-	Records []*core.Record
-	Err     error // is returned by each search
+	Records  []*core.Record
+	Err      error // is returned by each search
+	Searches atomic.Int64
 }
 
 // Extent is part of [auditquery.Source].
@@ -28,6 +30,7 @@ func (s *Trail) Extent(context.Context) (auditquery.Extent, error) {
 
 // Search is part of [auditquery.Source].
 func (s *Trail) Search(_ context.Context, q auditquery.Query) (page auditquery.Page, _ error) {
+	s.Searches.Add(1)
 	records := slices.DeleteFunc(slices.Clone(s.Records), func(r *core.Record) bool { return r.Seq <= q.After || r.Seq >= q.Before })
 	if q.Descending {
 		slices.Reverse(records)
