@@ -104,6 +104,15 @@ func TestACronMinuteCostsAFewTransactionsPerCopy(t *testing.T) {
 	}
 }
 
+func TestACopyRefusesABatchOfCalls(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		_, err := controlpb.NewLeadershipRunServiceClient(f.near(client.Options{})).BatchCalls(f.Context(), &controlpb.BatchCallsRequest{})
+		if client.Reason(err) != "unsupported" {
+			f.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestAWaiterForTheRunningKeyWritesNothing(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		_, run := f.holdKey("k")
