@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -32,9 +33,17 @@ type takeBatch struct {
 	results []*controlpb.BatchResult // nil if the request was not sent, or has failed
 }
 
+// withoutValues keeps an interceptor from attributing a whole batch to the trace of its first caller.
+type withoutValues struct{ context.Context }
+
+func (withoutValues) Value(any) any { return nil }
+
 // take returns nil unless r was answered as part of a batch. The caller must then send it alone, which is safe under the same
 // request id, and gets it a refusal of its own.
 func (t *takeBatcher) take(ctx context.Context, conn grpc.ClientConnInterface, r *controlpb.TakeRunRequest) *controlpb.TakeRunResponse {
+	if _, has := metadata.FromOutgoingContext(ctx); has { // such as a traceparent, which is this take's alone
+		return nil
+	}
 	t.mu.Lock()
 	if time.Since(t.refusedAt) < unbatchedFor {
 		t.mu.Unlock()
@@ -43,7 +52,7 @@ func (t *takeBatcher) take(ctx context.Context, conn grpc.ClientConnInterface, r
 	b, shared := t.open, ctx
 	if b == nil || len(b.calls) == maxBatchTakes {
 		b = &takeBatch{done: make(chan struct{})}
-		shared, b.cancel = context.WithCancel(ctx)
+		shared, b.cancel = context.WithCancel(withoutValues{ctx})
 		t.open = b
 	}
 	index := len(b.calls)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
@@ -21,6 +22,9 @@ type silentNode struct {
 }
 
 func (n silentNode) Invoke(ctx context.Context, _ string, request, _ any, _ ...grpc.CallOption) error {
+	if ctx.Value(silentNode{}) != nil {
+		panic("a batch has the values of one caller")
+	}
 	n.batches <- request.(*controlpb.BatchCallsRequest)
 	<-ctx.Done()
 	return status.FromContextError(ctx.Err()).Err()
@@ -33,7 +37,7 @@ func TestABatchEndsWhenOneOfItsCallersLeaves(t *testing.T) {
 		var leave sync.Map
 		node, returned := silentNode{batches: make(chan *controlpb.BatchCallsRequest, maxBatchTakes)}, make(chan bool, maxBatchTakes)
 		for range maxBatchTakes {
-			ctx, cancel := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(context.WithValue(t.Context(), silentNode{}, true))
 			defer cancel()
 			r := &controlpb.TakeRunRequest{}
 			leave.Store(r, cancel)
@@ -53,4 +57,12 @@ func TestABatchEndsWhenOneOfItsCallersLeaves(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestATakeWithMetadataGoesAlone(t *testing.T) {
+	batcher := takeBatcher{open: &takeBatch{}}
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "traceparent", "its own")
+	if answer := batcher.take(ctx, nil, &controlpb.TakeRunRequest{}); answer != nil || len(batcher.open.calls) > 0 {
+		t.Errorf("got %v, and the batch has %v", answer, batcher.open.calls)
+	}
 }

@@ -456,7 +456,9 @@ func (x *RunObstacle) GetSince() *timestamppb.Timestamp {
 type BatchCallsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 100 calls.
-	Calls         []*BatchCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	Calls []*BatchCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// The correlation id of the calls that have none.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -496,6 +498,13 @@ func (x *BatchCallsRequest) GetCalls() []*BatchCall {
 		return x.Calls
 	}
 	return nil
+}
+
+func (x *BatchCallsRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
 }
 
 // BatchCall is one call of a batch. It must have exactly one field.
@@ -781,9 +790,10 @@ const file_leadership_run_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1b\n" +
 	"\tmember_id\x18\x03 \x01(\tR\bmemberId\x120\n" +
-	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"O\n" +
+	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"v\n" +
 	"\x11BatchCallsRequest\x12:\n" +
-	"\x05calls\x18\x01 \x03(\v2$.omnirelay.mesh.control.v1.BatchCallR\x05calls\"\x8c\x01\n" +
+	"\x05calls\x18\x01 \x03(\v2$.omnirelay.mesh.control.v1.BatchCallR\x05calls\x12%\n" +
+	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\"\x8c\x01\n" +
 	"\tBatchCall\x12=\n" +
 	"\x04take\x18\x01 \x01(\v2).omnirelay.mesh.control.v1.TakeRunRequestR\x04take\x12@\n" +
 	"\x06resign\x18\x02 \x01(\v2(.omnirelay.mesh.control.v1.ResignRequestR\x06resign\"V\n" +

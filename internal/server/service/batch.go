@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -34,7 +35,7 @@ func (s *Server) BatchCalls(ctx context.Context, r *controlpb.BatchCallsRequest)
 			}
 		}
 		running.Go(func() {
-			result, err := s.callInBatch(ctx, call)
+			result, err := s.callInBatch(ctx, call, r.GetCorrelationId())
 			if err != nil {
 				result = s.refusedInBatch(ctx, err)
 			}
@@ -45,16 +46,18 @@ func (s *Server) BatchCalls(ctx context.Context, r *controlpb.BatchCallsRequest)
 	return &controlpb.BatchCallsResponse{Results: results}, nil
 }
 
-func (s *Server) callInBatch(ctx context.Context, call *controlpb.BatchCall) (*controlpb.BatchResult, error) {
+func (s *Server) callInBatch(ctx context.Context, call *controlpb.BatchCall, correlationID string) (*controlpb.BatchResult, error) {
 	switch take, resign := call.GetTake(), call.GetResign(); {
 	case (take == nil) == (resign == nil):
 		return nil, core.Invalid("calls", "each call must have exactly one of take and resign")
 	case resign != nil:
+		resign.CorrelationId = cmp.Or(resign.CorrelationId, correlationID)
 		answer, err := s.Resign(ctx, resign)
 		return &controlpb.BatchResult{Resign: answer}, err
 	case take.GetWait().AsDuration() > 0:
 		return nil, core.Invalid("wait", "is %v, which would delay the other calls of the batch; send this take alone", take.GetWait().AsDuration())
 	default:
+		take.CorrelationId = cmp.Or(take.CorrelationId, correlationID)
 		answer, err := s.TakeRun(ctx, take)
 		return &controlpb.BatchResult{Take: answer}, err
 	}

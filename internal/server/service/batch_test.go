@@ -9,6 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -96,6 +99,32 @@ func TestEachCallOfABatchCountsAgainstTheLimits(t *testing.T) {
 		results := wantBatch(w, runs, []string{"run", "run", "overloaded"}, calls[:3]...)
 		if results[2].Refusal.RetryAfter.AsDuration() <= 0 {
 			t.Errorf("%v does not say when to retry", results[2])
+		}
+	})
+}
+
+func TestABatchGivesItsCorrelationIDToCallsWithoutOne(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		const one, two = "shard/other/1", "shard/other/2"
+		w.declare(one, two)
+		own := takeInBatch("b", two)
+		own.Take.CorrelationId = "own"
+		batch := &controlpb.BatchCallsRequest{CorrelationId: "shared", Calls: []*controlpb.BatchCall{takeInBatch("a", one), own}}
+		if _, err := controlpb.NewLeadershipRunServiceClient(w.nodes[0].member("all").conn).BatchCalls(w.ctx(), batch); err != nil {
+			t.Fatal(err)
+		}
+		elected := map[string]string{}
+		w.nodes[0].Host.View(func(g *registry.Registry, _ replica.Status) {
+			for _, r := range g.History().Records() {
+				if core.EventKind(r.Kind) == core.EventElected {
+					elected[r.Scope] = r.CorrelationId
+				}
+			}
+		})
+		if elected[one] != "shared" || elected[two] != "own" {
+			t.Errorf("the elections have the ids %v", elected)
 		}
 	})
 }
