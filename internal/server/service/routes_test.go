@@ -231,7 +231,9 @@ func TestAMassMoveReachesManyRoutersInFewUpdates(t *testing.T) {
 			session = n.moveAll(session, 1)
 			time.Sleep(50 * time.Millisecond)
 		}
-		if r.catchUp(t); r.updates > 5 {
+		// A move is two entries. The idle router may get the first, which is small and causes no pause, as an update of its own.
+		const small, large = 1, 5
+		if r.catchUp(t); r.updates > small+large {
 			t.Errorf("20 moves of 100 shards in a second took %d updates", r.updates)
 		}
 	})
