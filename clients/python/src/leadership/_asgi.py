@@ -5,10 +5,9 @@ import contextlib
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any, TypeVar
 
-from ._gate import CHECK_EVERY, Stall
 from ._handoffs import Handoffs
-from ._marks import Admission
 from ._nodes import log
+from ._stall import CHECK_EVERY, Admission, Stall
 
 Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
@@ -16,6 +15,29 @@ Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Any, Any, Any], Awaitable[None]]
 
 T = TypeVar("T")
+
+ABANDON_AFTER = 30  # seconds for which a disconnect is withheld from a view that may be writing
+
+
+def header(request: Message, name: str) -> str:
+    """Return a header of a request, with repeated values joined by commas."""
+    return b",".join(value for key, value in request["headers"] if key.lower() == name.encode()).decode("latin-1")
+
+
+async def refuse(status: int, headers: list[tuple[str, str]], body: bytes, receive: Receive, send: Send) -> None:
+    """Answer a request that the application does not serve."""
+
+    async def discard_body() -> None:  # Hypercorn cannot end a response while its queue of unread messages is full
+        while (await receive()).get("more_body"):
+            pass
+
+    encoded = [(name.encode(), value.encode()) for name, value in headers]
+    await send({"type": "http.response.start", "status": status, "headers": encoded})
+    discarding = asyncio.create_task(discard_body())
+    try:
+        await send({"type": "http.response.body", "body": body})
+    finally:
+        discarding.cancel()
 
 
 class Exchange:
@@ -35,6 +57,8 @@ class Exchange:
 
     async def run(self, app: App, request: Message) -> bool:
         """Return False if the request was cut before its response began."""
+        if request.get("method") in ("GET", "HEAD"):  # such as a long poll, which must end with its client
+            self._abandon_after = 0
         self._task = asyncio.create_task(self._serve(app, request))
         self._timer = asyncio.get_running_loop().call_later(CHECK_EVERY, self._check)  # also keeps the task alive
         self._task.add_done_callback(lambda _: self._check())

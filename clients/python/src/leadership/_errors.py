@@ -31,6 +31,21 @@ class StaleToken(LeadershipError):
         return f'stale leader of "{self.scope}": fence {self.fence}, at least {self.required} is required'
 
 
+class Misrouted(LeadershipError):
+    """The work was not run, because this process does not serve the key's shard. fence is 0 if the call named none."""
+
+    def __init__(self, scope: str, fence: int = 0) -> None:
+        super().__init__(scope, fence)
+        self.scope, self.fence = scope, fence
+
+    def __str__(self) -> str:
+        if not self.scope:
+            return "the call names no leadership: set leadership-to-scope and leadership-to-fence"
+        if not self.fence:
+            return f'"{self.scope}" is not served here: call its leader'
+        return f'"{self.scope}" is not served here under fence {self.fence}: call its current leader'
+
+
 class Busy(LeadershipError):
     """Another process leads the scope, and the caller passed wait=False."""
 

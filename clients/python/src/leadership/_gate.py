@@ -11,9 +11,6 @@ from ._nodes import log
 from ._options import Path, seconds
 
 RETRY_EVERY = 0.01  # seconds between a successor's attempts to enter
-CHECK_EVERY = 0.1  # seconds between a running request's checks for a successor
-
-_RESPONSE_GRACE = 1  # seconds that a response may take after a successor has arrived
 
 _MAX_FENCE = 2**53 - 1
 _NUMBER = "[1-9][0-9]{0,15}", f"a number from 1 to {_MAX_FENCE}"
@@ -73,19 +70,6 @@ def read_authority(header: Callable[[str], str], scope: str) -> Authority:
 def stale_token(authority: Authority, required: int) -> Rejection:
     detail = f"fencing token {authority.fence} of {authority.scope} is stale; at least {required} is required"
     return Rejection("stale-token", detail, scope=authority.scope, fence=authority.fence, required=required)
-
-
-class Stall:
-    """Decides when to end a request that keeps a successor waiting for its client. Ask it every CHECK_EVERY seconds."""
-
-    def __init__(self, admission: Admission) -> None:
-        self._admission, self._waited = admission, 0.0
-
-    def too_long(self, *, reading: bool, responding: bool) -> bool:
-        if not (reading or responding) or not self._admission.overtaken():
-            return False
-        self._waited += CHECK_EVERY
-        return reading or self._waited >= _RESPONSE_GRACE
 
 
 class Gate:

@@ -42,12 +42,15 @@ class Holder(abc.ABC):
         """Read the clock and the caller's stop event."""
         try:
             if self._stop and self._stop.is_set():
-                self.state.stopping = True
+                self._heed_stop()
         except Exception as error:
             if not in_background():  # it may come from a signal handler
                 raise
             self.error, self.state.stopping = self.error or error, True  # the thread may serve other calls too
         return _clock.now()
+
+    def _heed_stop(self) -> None:
+        self.state.stopping = True
 
     def end_lease(self, scope: str) -> bool:
         with self.monitor.lock:

@@ -6,6 +6,7 @@ from . import _child, _clock
 from ._errors import LeadershipError
 from ._holder import open_holders
 from ._pool import close_pools
+from ._shard_owners import close_tables
 
 _STOP_WITHIN = 5  # seconds
 
@@ -16,6 +17,7 @@ def close() -> None:
     Calls in progress are stopped, and get 5 s to return. End every watch first. A later call connects again.
     """
     _stop_calls()
+    close_tables()
     _child.close()
 
 

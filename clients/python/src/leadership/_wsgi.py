@@ -8,8 +8,12 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from ._gate import CHECK_EVERY, Stall
-from ._marks import Admission
+from ._stall import CHECK_EVERY, Admission, Stall
+
+
+def header(environ: WSGIEnvironment, name: str) -> str:
+    """Return a header of a request. The server joins repeated values with commas."""
+    return str(environ.get("HTTP_" + name.upper().replace("-", "_"), ""))
 
 
 def serve(app: WSGIApplication, environ: WSGIEnvironment, start_response: StartResponse, admission: Admission) -> Iterable[bytes]:

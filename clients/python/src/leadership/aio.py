@@ -3,38 +3,31 @@
 import asyncio
 import contextlib
 import functools
-import inspect
 import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from datetime import timedelta
-from typing import Any, ParamSpec, TypeVar, Unpack, cast
+from typing import ParamSpec, TypeVar, Unpack
 
 from . import _testing
 from ._call import Call
 from ._campaign import Campaign
-from ._completion import check_function, completed_async, finished
+from ._completion import check_function, completed_async
 from ._contender import Contender
-from ._errors import LeaseEnded
-from ._handoffs import Handoffs
-from ._holder import Holder
 from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
-from ._lease import BaseLease, Outcome
-from ._monitor import in_this_loop
+from ._lease import Outcome
 from ._options import ClusterOptions, JobOptions, LockOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
+from ._shard_tasks import Shards
 from ._state import Tenure
+from ._tasks import Lease, call_work, cancelling, failing_if_cancelled_within
 from ._watch import Event, Leader, Stream, read_leader
 
-__all__ = ["Lease", "close", "lead", "leader", "once", "once_per", "run", "watch"]
+__all__ = ["Lease", "Shards", "close", "lead", "leader", "once", "once_per", "run", "watch"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-
-class Lease(BaseLease):
-    """One leadership of a scope, for a coroutine. Send fence, the fencing token, with every write."""
 
 
 async def run(
@@ -47,14 +40,9 @@ async def run(
     tasks: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
 
     async def serve(tenure: Tenure) -> None:
-        with campaign.serving(tenure):
-            try:
-                async with _cancelling(campaign, tenure):
-                    await completed_async(await _call(work, Lease(campaign, tenure)))
-            except asyncio.CancelledError as error:
-                if (task := asyncio.current_task()) and task.cancelling():
-                    raise
-                raise RuntimeError("the work awaited something that was cancelled") from error
+        with campaign.serving(tenure), failing_if_cancelled_within():
+            async with cancelling(campaign, tenure):
+                await completed_async(await call_work(work, Lease(campaign, tenure)))
 
     def forget(tenure: Tenure, task: asyncio.Task[None]) -> None:
         tasks.discard(task)
@@ -97,7 +85,7 @@ async def lead(scope: str | Scope, **options: Unpack[LockOptions]) -> AsyncItera
     try:
         Contender(call).start()
         tenure = await call.monitor.wait_async(call.poll, call.due)
-        async with _cancelling(call, tenure):
+        async with cancelling(call, tenure):
             call.has_begun = True
             yield Lease(call, tenure)
     finally:
@@ -148,10 +136,10 @@ async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T
             Contender(job).start()
             tenure = await job.monitor.wait_async(job.poll, job.due)
             with job.recording(tenure):
-                async with _cancelling(job, tenure):
+                async with cancelling(job, tenure):
                     lease = Lease(job, tenure, job)
                     job.has_begun = True
-                    return Outcome(True, await completed_async(await _call(work, lease)))
+                    return Outcome(True, await completed_async(await call_work(work, lease)))
         finally:
             job.has_left = True
             await _leave(job)
@@ -166,54 +154,3 @@ async def _leave(call: Call) -> None:
             await call.monitor.wait_async(call.may_record)
         call.leave(sys.exception())
         await call.monitor.wait_async(call.may_return, call.due)
-
-
-async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
-    pending: Any = work(lease)
-    while inspect.isawaitable(pending):  # a function may return a coroutine or a task that it has not awaited
-        awaited, pending = pending, await pending
-        if pending is awaited:  # as a connection pool or a row of some ORMs does
-            return cast(T, pending)
-    result: T = finished(pending)
-    return result
-
-
-@contextlib.asynccontextmanager
-async def _cancelling(holder: Holder, tenure: Tenure) -> AsyncIterator[None]:
-    """Cancel the block when the leadership ends, and turn that cancellation into LeaseEnded.
-
-    A cancellation does not stop a function in asyncio.to_thread, so the scope is kept until that has returned too.
-    """
-    task, timeout, active = asyncio.current_task(), asyncio.timeout(None), True
-    assert task
-    earlier, cause, handoffs = task.cancelling(), None, Handoffs()
-    handoffs.track()
-    tenure.has_threads = handoffs.abandoned
-
-    def cancel() -> None:
-        if active and task.cancelling() == earlier:  # a second cancellation would interrupt the block's cleanup
-            timeout.reschedule(0)
-
-    try:
-        async with timeout:
-            with holder.monitor.lock:
-                tenure.on_end.append(in_this_loop(cancel))
-                if tenure.reason:
-                    cancel()
-            try:
-                yield
-            except TimeoutError as error:  # the block's own, as from its cleanup
-                cause = error
-                raise
-    except TimeoutError:
-        if not timeout.expired():
-            raise
-        raise LeaseEnded(f"the lease of {tenure.scope} under fencing token {tenure.fence} has ended: {tenure.reason}") from cause
-    finally:
-        active = False
-        handoffs.stop_tracking()
-        if timeout.expired() or task.cancelling() > earlier:
-            tenure.told = True
-            if not holder.forked:
-                with holder.monitor.lock:
-                    tenure.end("the task was cancelled", holder.now())

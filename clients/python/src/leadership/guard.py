@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from . import _clock, _wsgi
-from ._asgi import App, Exchange, Message, Receive, Send
+from ._asgi import ABANDON_AFTER, App, Exchange, Message, Receive, Send, header, refuse
 from ._gate import RETRY_EVERY, Authority, Gate, Rejection, read_authority, stale_token
 from ._marks import Admission
 from ._options import Path, seconds
@@ -43,7 +43,7 @@ class WSGIGuard:
         if wanted is None:
             return self._app(environ, start_response)
         try:
-            authority = read_authority(lambda name: environ.get("HTTP_" + name.upper().replace("-", "_"), ""), wanted)
+            authority = read_authority(lambda name: _wsgi.header(environ, name), wanted)
             arrived = _clock.now()
             while not (admission := self._gate.try_enter(authority, arrived)):
                 time.sleep(RETRY_EVERY)
@@ -69,7 +69,7 @@ class ASGIGuard:
         scope: str | Callable[[Message], str | None],
         marks: Path,
         patience: float = 5,
-        abandon_after: float = 30,
+        abandon_after: float = ABANDON_AFTER,
     ) -> None:
         self._app, self._scope, self._gate = app, scope, Gate(marks, patience)
         self._abandon_after = seconds("abandon_after", abandon_after)
@@ -86,19 +86,15 @@ class ASGIGuard:
             await self._guard(wanted, scope, receive, send)
 
     async def _guard(self, wanted: str, request: Message, receive: Receive, send: Send) -> None:
-        def header(name: str) -> str:
-            return b",".join(value for key, value in request["headers"] if key.lower() == name.encode()).decode("latin-1")
-
         try:
-            authority = read_authority(header, wanted)
+            authority = read_authority(lambda name: header(request, name), wanted)
             arrived = _clock.now()
             while not (admission := await self._try_enter(authority, arrived)):  # noqa: ASYNC110
                 await asyncio.sleep(RETRY_EVERY)  # the earlier request may be in another process
         except Rejection as rejection:
             await _reject(rejection, receive, send)
             return
-        reads = request.get("method") in ("GET", "HEAD")  # such as a long poll, which must end with its client
-        exchange = Exchange(admission, receive, send, 0 if reads else self._abandon_after)
+        exchange = Exchange(admission, receive, send, self._abandon_after)
         if not await exchange.run(self._app, {**request, **_entries(authority, admission)}):
             await _reject(stale_token(authority, admission.mark()), receive, send)
 
@@ -117,14 +113,4 @@ def _discard(attempt: concurrent.futures.Future[Admission | None]) -> None:
 
 
 async def _reject(rejection: Rejection, receive: Receive, send: Send) -> None:
-    async def discard_body() -> None:  # Hypercorn cannot end a response while its queue of unread messages is full
-        while (await receive()).get("more_body"):
-            pass
-
-    headers = [(name.encode(), value.encode()) for name, value in rejection.headers]
-    await send({"type": "http.response.start", "status": rejection.status, "headers": headers})
-    discarding = asyncio.create_task(discard_body())
-    try:
-        await send({"type": "http.response.body", "body": rejection.body})
-    finally:
-        discarding.cancel()
+    await refuse(rejection.status, rejection.headers, rejection.body, receive, send)
