@@ -20,6 +20,13 @@ const jumpedSessions = 1 << 18
 // setup that the registry may have lost, as a store that came back empty has.
 func (c *Client) NextSession() <-chan struct{} { return c.declarer.awaitSession() }
 
+// LatestSession returns the id of the session that this client has last opened for [Client.Run], or 0. That session may have ended.
+func (c *Client) LatestSession() core.SessionID {
+	c.declarer.mu.Lock()
+	defer c.declarer.mu.Unlock()
+	return c.declarer.lastSession
+}
+
 func (dc *declarer) awaitSession() <-chan struct{} {
 	dc.mu.Lock()
 	defer dc.mu.Unlock()

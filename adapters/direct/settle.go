@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 	"github.com/omnirelay/leadership/internal/system/backoff"
 	"github.com/omnirelay/leadership/internal/system/wallclock"
 )
@@ -87,6 +89,15 @@ func (s *Settlement) Pending(scope string) bool {
 	return time.Now().Before(s.ends) && !s.settled(scope)
 }
 
+// blocksOthers reports whether a dead session would mislead a caller: as a leader, as a worker whose shard count binds its set, or
+// as a candidate in a tool's list.
+func blocksOthers(s registry.SessionStatus, tool bool) bool {
+	return s.Led > 0 || slices.ContainsFunc(s.Stands, func(st *logpb.Stand) bool {
+		_, count := shardset.Joined(st.Selector)
+		return tool || count > 0
+	})
+}
+
 // settled reports whether nothing is left to wait for.
 func (s *Settlement) settled(scope string) (is bool) {
 	c, tool := s.copy, s.copy.Client.MemberID() == ""
@@ -95,7 +106,7 @@ func (s *Settlement) settled(scope string) (is bool) {
 		watching := status.NextOverdue > 0 && status.NextOverdue <= s.watch+s.watch/2
 		for id, was := range s.suspects {
 			session, _ := g.Session(id)
-			matters := id == leader.Session || scope == "" && (session.Led > 0 || tool && len(session.Stands) > 0) // tools list candidates too
+			matters := id == leader.Session || scope == "" && blocksOthers(session, tool)
 			if matters && c.store.renewal(id).Number <= was.number &&
 				(was.expired && (!core.IsJobLease(session.TTL) || status.Busy) || watching && g.OnlyRunsJobs(id)) {
 				return

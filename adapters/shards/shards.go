@@ -11,11 +11,8 @@ package shards
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,8 +53,8 @@ type Set struct {
 }
 
 // Open returns the set of count shards whose scopes are shard/NAME/0000, shard/NAME/0001 and so on. The count must be
-// between 1 and [Max], and must match that of shards that are already declared. Use the set to own shards or only to
-// call their owners. The nodes' configuration may declare the shards, if it lists exactly these ids.
+// between 1 and [Max], and must match that of the declared shards and of the live workers. Use the set to own shards or only
+// to call their owners. The nodes' configuration may declare the shards, if it lists exactly these ids.
 //
 // The set works until it or c is closed; ctx limits only this call. Open waits for nodes that are slow or overloaded, and fails
 // if it can reach none.
@@ -69,6 +66,7 @@ func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, 
 	if err := core.ParseScopeID(s.Scope(0)); err != nil {
 		return nil, fmt.Errorf("shards: name: %w", err)
 	}
+	memberships.awaitOthers(ctx, s)
 	if err := retry(ctx, s.check, whileNodesAreThere()); err != nil {
 		return nil, err
 	}
@@ -99,11 +97,7 @@ func (s *Set) Scope(shard int) string { return shardset.Scope(s.name, shard) }
 
 // Of returns the shard of a key, counting from 0. It reads the first 8 bytes of the key's SHA-256 hash as a big-endian
 // number, and divides that range equally among the shards. This mapping never changes, so stored data can depend on it.
-func (s *Set) Of(key string) int {
-	sum := sha256.Sum256([]byte(key))
-	shard, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(s.count))
-	return int(shard)
-}
+func (s *Set) Of(key string) int { return shardset.Of(key, s.count) }
 
 // Owner returns the last known owner of a key. If there is none, it waits as [route.Table.Leader] does.
 func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
@@ -147,7 +141,8 @@ func (s *Set) SetLinger(d time.Duration) { s.gate.Linger = d }
 //
 // When ctx ends, Run releases all shards at once, and their successors start unprepared. [Set.RunAndDrain] avoids that.
 //
-// With each new session, Run declares the shards again that the registry has lost. It returns an error if that is refused.
+// While Run lasts, the cluster refuses every other count. With each new session, Run has its own count checked before it opens a
+// shard, and declares the shards again that the registry has lost. It returns an error if either is refused.
 // While the nodes are slow or overloaded, it retries. Like [Open], it fails if it finds no node at its start.
 func (s *Set) Run(ctx context.Context, on Callbacks) error { return s.RunAndDrain(ctx, 0, on) }
 
@@ -159,20 +154,25 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	refused, session := make(chan error, 1), s.client.NextSession()
-	go func() { refused <- s.keepDeclared(ctx, session); stop() }()
-	err := s.own(ctx, within, on)
+	left := memberships.enter(s)
+	defer memberships.exit(s)
+	refused, admitted := make(chan error, 1), newAdmission()
+	go func() { refused <- s.keepJoined(ctx, admitted, left); stop() }()
+	err := s.own(ctx, within, admitted, on)
 	stop()
 	return cmp.Or(err, <-refused)
 }
 
-func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
+func (s *Set) own(ctx context.Context, within time.Duration, admitted *admission, on Callbacks) error {
 	all := []client.Scope{{
 		Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true, OnPrepare: s.onPrepare,
 		LimitStop: true, // one stalled caller must not keep a shard down
 	}}
 	defer campaigns.add(s)()
 	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
+		if !admitted.await(ctx, t.Session) {
+			return nil
+		}
 		shard, ok := s.shardOf(t)
 		if !ok {
 			return s.holdStray(ctx, t)

@@ -237,6 +237,11 @@ func operatorCalls() []call {
 			w.afterCall(func() { w.leader(shardset.Scope(set, 0)) })
 			return &pb.DeclareShardsRequest{Name: set, Count: 1}
 		}),
+		rpc("JoinShards", func(w *world) proto.Message {
+			set := newName()
+			w.afterCall(func() { w.leader(shardset.Scope(set, 0)) })
+			return &pb.JoinShardsRequest{Name: set, Count: 1, Session: w.session()}
+		}),
 		// The workers never hand over, so the rows that ask them come last.
 		rpc("CordonProcess", func(w *world) proto.Message {
 			w.uncordon(&logpb.Cordon{MemberId: w.first.member, Process: w.first.process})

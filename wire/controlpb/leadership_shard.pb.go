@@ -27,7 +27,9 @@ const (
 type SummarizeShardsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the set.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of shards that the caller expects, from 1 to 10,000. If the set has another count, the call fails with conflict.
+	Count         *uint32 `protobuf:"varint,2,opt,name=count,proto3,oneof" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,6 +69,13 @@ func (x *SummarizeShardsRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *SummarizeShardsRequest) GetCount() uint32 {
+	if x != nil && x.Count != nil {
+		return *x.Count
+	}
+	return 0
 }
 
 type SummarizeShardsResponse struct {
@@ -222,6 +231,132 @@ func (x *DeclareShardsResponse) GetSummary() *ShardSummary {
 	return nil
 }
 
+type JoinShardsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the set.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of shards, from 1 to 10,000.
+	Count uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	// The session under which the worker serves the set. With 0, the call only checks the count and declares the shards.
+	Session uint64 `protobuf:"varint,3,opt,name=session,proto3" json:"session,omitempty"`
+	// True if an earlier answer to this worker had unlabelled. See DeclareShardsRequest.unlabelled.
+	Unlabelled    bool `protobuf:"varint,4,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinShardsRequest) Reset() {
+	*x = JoinShardsRequest{}
+	mi := &file_leadership_shard_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinShardsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinShardsRequest) ProtoMessage() {}
+
+func (x *JoinShardsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_shard_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinShardsRequest.ProtoReflect.Descriptor instead.
+func (*JoinShardsRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_shard_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *JoinShardsRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *JoinShardsRequest) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *JoinShardsRequest) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *JoinShardsRequest) GetUnlabelled() bool {
+	if x != nil {
+		return x.Unlabelled
+	}
+	return false
+}
+
+type JoinShardsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if the worker may go on. Otherwise the node has held the call for about a second, and the worker must repeat it.
+	Ready bool `protobuf:"varint,1,opt,name=ready,proto3" json:"ready,omitempty"`
+	// True if the shards were declared without their count, as an operator or the nodes' configuration does.
+	Unlabelled    bool `protobuf:"varint,2,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinShardsResponse) Reset() {
+	*x = JoinShardsResponse{}
+	mi := &file_leadership_shard_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinShardsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinShardsResponse) ProtoMessage() {}
+
+func (x *JoinShardsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_shard_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinShardsResponse.ProtoReflect.Descriptor instead.
+func (*JoinShardsResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_shard_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *JoinShardsResponse) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *JoinShardsResponse) GetUnlabelled() bool {
+	if x != nil {
+		return x.Unlabelled
+	}
+	return false
+}
+
 // ShardSummary describes the scopes whose ids are shard/NAME/ and four digits.
 type ShardSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -230,14 +365,16 @@ type ShardSummary struct {
 	// The declared shard numbers, in ascending order.
 	Ranges []*ShardRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// The first three values of the label "shards", in the order of the scopes' ids.
-	Counts        []*ShardCount `protobuf:"bytes,3,rep,name=counts,proto3" json:"counts,omitempty"`
+	Counts []*ShardCount `protobuf:"bytes,3,rep,name=counts,proto3" json:"counts,omitempty"`
+	// The oldest live worker of each count, for at most three counts. It lists only workers that have called JoinShards.
+	Workers       []*ShardWorker `protobuf:"bytes,4,rep,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardSummary) Reset() {
 	*x = ShardSummary{}
-	mi := &file_leadership_shard_proto_msgTypes[4]
+	mi := &file_leadership_shard_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -249,7 +386,7 @@ func (x *ShardSummary) String() string {
 func (*ShardSummary) ProtoMessage() {}
 
 func (x *ShardSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_shard_proto_msgTypes[4]
+	mi := &file_leadership_shard_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -262,7 +399,7 @@ func (x *ShardSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardSummary.ProtoReflect.Descriptor instead.
 func (*ShardSummary) Descriptor() ([]byte, []int) {
-	return file_leadership_shard_proto_rawDescGZIP(), []int{4}
+	return file_leadership_shard_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ShardSummary) GetScopes() uint32 {
@@ -286,6 +423,77 @@ func (x *ShardSummary) GetCounts() []*ShardCount {
 	return nil
 }
 
+func (x *ShardSummary) GetWorkers() []*ShardWorker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+// ShardWorker is a process that has joined a set.
+type ShardWorker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of shards with which it has joined.
+	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The id of its member.
+	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The name of the process.
+	Process       string `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardWorker) Reset() {
+	*x = ShardWorker{}
+	mi := &file_leadership_shard_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardWorker) ProtoMessage() {}
+
+func (x *ShardWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_shard_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardWorker.ProtoReflect.Descriptor instead.
+func (*ShardWorker) Descriptor() ([]byte, []int) {
+	return file_leadership_shard_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ShardWorker) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ShardWorker) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *ShardWorker) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
 // ShardRange is a range of consecutive shard numbers.
 type ShardRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -299,7 +507,7 @@ type ShardRange struct {
 
 func (x *ShardRange) Reset() {
 	*x = ShardRange{}
-	mi := &file_leadership_shard_proto_msgTypes[5]
+	mi := &file_leadership_shard_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -311,7 +519,7 @@ func (x *ShardRange) String() string {
 func (*ShardRange) ProtoMessage() {}
 
 func (x *ShardRange) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_shard_proto_msgTypes[5]
+	mi := &file_leadership_shard_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -324,7 +532,7 @@ func (x *ShardRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardRange.ProtoReflect.Descriptor instead.
 func (*ShardRange) Descriptor() ([]byte, []int) {
-	return file_leadership_shard_proto_rawDescGZIP(), []int{5}
+	return file_leadership_shard_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ShardRange) GetFirst() uint32 {
@@ -354,7 +562,7 @@ type ShardCount struct {
 
 func (x *ShardCount) Reset() {
 	*x = ShardCount{}
-	mi := &file_leadership_shard_proto_msgTypes[6]
+	mi := &file_leadership_shard_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +574,7 @@ func (x *ShardCount) String() string {
 func (*ShardCount) ProtoMessage() {}
 
 func (x *ShardCount) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_shard_proto_msgTypes[6]
+	mi := &file_leadership_shard_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +587,7 @@ func (x *ShardCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardCount.ProtoReflect.Descriptor instead.
 func (*ShardCount) Descriptor() ([]byte, []int) {
-	return file_leadership_shard_proto_rawDescGZIP(), []int{6}
+	return file_leadership_shard_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ShardCount) GetLabel() string {
@@ -400,9 +608,11 @@ var File_leadership_shard_proto protoreflect.FileDescriptor
 
 const file_leadership_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x16leadership_shard.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\",\n" +
+	"\x16leadership_shard.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\"Q\n" +
 	"\x16SummarizeShardsRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\\\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
+	"\x05count\x18\x02 \x01(\rH\x00R\x05count\x88\x01\x01B\b\n" +
+	"\x06_count\"\\\n" +
 	"\x17SummarizeShardsResponse\x12A\n" +
 	"\asummary\x18\x01 \x01(\v2'.omnirelay.mesh.control.v1.ShardSummaryR\asummary\"`\n" +
 	"\x14DeclareShardsRequest\x12\x12\n" +
@@ -412,11 +622,28 @@ const file_leadership_shard_proto_rawDesc = "" +
 	"unlabelled\x18\x03 \x01(\bR\n" +
 	"unlabelled\"Z\n" +
 	"\x15DeclareShardsResponse\x12A\n" +
-	"\asummary\x18\x01 \x01(\v2'.omnirelay.mesh.control.v1.ShardSummaryR\asummary\"\xa4\x01\n" +
+	"\asummary\x18\x01 \x01(\v2'.omnirelay.mesh.control.v1.ShardSummaryR\asummary\"w\n" +
+	"\x11JoinShardsRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\x12\x1e\n" +
+	"\n" +
+	"unlabelled\x18\x04 \x01(\bR\n" +
+	"unlabelled\"J\n" +
+	"\x12JoinShardsResponse\x12\x14\n" +
+	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x1e\n" +
+	"\n" +
+	"unlabelled\x18\x02 \x01(\bR\n" +
+	"unlabelled\"\xe6\x01\n" +
 	"\fShardSummary\x12\x16\n" +
 	"\x06scopes\x18\x01 \x01(\rR\x06scopes\x12=\n" +
 	"\x06ranges\x18\x02 \x03(\v2%.omnirelay.mesh.control.v1.ShardRangeR\x06ranges\x12=\n" +
-	"\x06counts\x18\x03 \x03(\v2%.omnirelay.mesh.control.v1.ShardCountR\x06counts\"6\n" +
+	"\x06counts\x18\x03 \x03(\v2%.omnirelay.mesh.control.v1.ShardCountR\x06counts\x12@\n" +
+	"\aworkers\x18\x04 \x03(\v2&.omnirelay.mesh.control.v1.ShardWorkerR\aworkers\"Z\n" +
+	"\vShardWorker\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1b\n" +
+	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x18\n" +
+	"\aprocess\x18\x03 \x01(\tR\aprocess\"6\n" +
 	"\n" +
 	"ShardRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
@@ -424,10 +651,12 @@ const file_leadership_shard_proto_rawDesc = "" +
 	"\n" +
 	"ShardCount\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x14\n" +
-	"\x05scope\x18\x02 \x01(\tR\x05scope2\xc5\x02\n" +
+	"\x05scope\x18\x02 \x01(\tR\x05scope2\xd2\x03\n" +
 	"\x16LeadershipShardService\x12\x91\x01\n" +
 	"\x0fSummarizeShards\x121.omnirelay.mesh.control.v1.SummarizeShardsRequest\x1a2.omnirelay.mesh.control.v1.SummarizeShardsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/control/shards\x12\x96\x01\n" +
-	"\rDeclareShards\x12/.omnirelay.mesh.control.v1.DeclareShardsRequest\x1a0.omnirelay.mesh.control.v1.DeclareShardsResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/control/shards/declareB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
+	"\rDeclareShards\x12/.omnirelay.mesh.control.v1.DeclareShardsRequest\x1a0.omnirelay.mesh.control.v1.DeclareShardsResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/control/shards/declare\x12\x8a\x01\n" +
+	"\n" +
+	"JoinShards\x12,.omnirelay.mesh.control.v1.JoinShardsRequest\x1a-.omnirelay.mesh.control.v1.JoinShardsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/shards/joinB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 
 var (
 	file_leadership_shard_proto_rawDescOnce sync.Once
@@ -441,30 +670,36 @@ func file_leadership_shard_proto_rawDescGZIP() []byte {
 	return file_leadership_shard_proto_rawDescData
 }
 
-var file_leadership_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_leadership_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_leadership_shard_proto_goTypes = []any{
 	(*SummarizeShardsRequest)(nil),  // 0: omnirelay.mesh.control.v1.SummarizeShardsRequest
 	(*SummarizeShardsResponse)(nil), // 1: omnirelay.mesh.control.v1.SummarizeShardsResponse
 	(*DeclareShardsRequest)(nil),    // 2: omnirelay.mesh.control.v1.DeclareShardsRequest
 	(*DeclareShardsResponse)(nil),   // 3: omnirelay.mesh.control.v1.DeclareShardsResponse
-	(*ShardSummary)(nil),            // 4: omnirelay.mesh.control.v1.ShardSummary
-	(*ShardRange)(nil),              // 5: omnirelay.mesh.control.v1.ShardRange
-	(*ShardCount)(nil),              // 6: omnirelay.mesh.control.v1.ShardCount
+	(*JoinShardsRequest)(nil),       // 4: omnirelay.mesh.control.v1.JoinShardsRequest
+	(*JoinShardsResponse)(nil),      // 5: omnirelay.mesh.control.v1.JoinShardsResponse
+	(*ShardSummary)(nil),            // 6: omnirelay.mesh.control.v1.ShardSummary
+	(*ShardWorker)(nil),             // 7: omnirelay.mesh.control.v1.ShardWorker
+	(*ShardRange)(nil),              // 8: omnirelay.mesh.control.v1.ShardRange
+	(*ShardCount)(nil),              // 9: omnirelay.mesh.control.v1.ShardCount
 }
 var file_leadership_shard_proto_depIdxs = []int32{
-	4, // 0: omnirelay.mesh.control.v1.SummarizeShardsResponse.summary:type_name -> omnirelay.mesh.control.v1.ShardSummary
-	4, // 1: omnirelay.mesh.control.v1.DeclareShardsResponse.summary:type_name -> omnirelay.mesh.control.v1.ShardSummary
-	5, // 2: omnirelay.mesh.control.v1.ShardSummary.ranges:type_name -> omnirelay.mesh.control.v1.ShardRange
-	6, // 3: omnirelay.mesh.control.v1.ShardSummary.counts:type_name -> omnirelay.mesh.control.v1.ShardCount
-	0, // 4: omnirelay.mesh.control.v1.LeadershipShardService.SummarizeShards:input_type -> omnirelay.mesh.control.v1.SummarizeShardsRequest
-	2, // 5: omnirelay.mesh.control.v1.LeadershipShardService.DeclareShards:input_type -> omnirelay.mesh.control.v1.DeclareShardsRequest
-	1, // 6: omnirelay.mesh.control.v1.LeadershipShardService.SummarizeShards:output_type -> omnirelay.mesh.control.v1.SummarizeShardsResponse
-	3, // 7: omnirelay.mesh.control.v1.LeadershipShardService.DeclareShards:output_type -> omnirelay.mesh.control.v1.DeclareShardsResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: omnirelay.mesh.control.v1.SummarizeShardsResponse.summary:type_name -> omnirelay.mesh.control.v1.ShardSummary
+	6, // 1: omnirelay.mesh.control.v1.DeclareShardsResponse.summary:type_name -> omnirelay.mesh.control.v1.ShardSummary
+	8, // 2: omnirelay.mesh.control.v1.ShardSummary.ranges:type_name -> omnirelay.mesh.control.v1.ShardRange
+	9, // 3: omnirelay.mesh.control.v1.ShardSummary.counts:type_name -> omnirelay.mesh.control.v1.ShardCount
+	7, // 4: omnirelay.mesh.control.v1.ShardSummary.workers:type_name -> omnirelay.mesh.control.v1.ShardWorker
+	0, // 5: omnirelay.mesh.control.v1.LeadershipShardService.SummarizeShards:input_type -> omnirelay.mesh.control.v1.SummarizeShardsRequest
+	2, // 6: omnirelay.mesh.control.v1.LeadershipShardService.DeclareShards:input_type -> omnirelay.mesh.control.v1.DeclareShardsRequest
+	4, // 7: omnirelay.mesh.control.v1.LeadershipShardService.JoinShards:input_type -> omnirelay.mesh.control.v1.JoinShardsRequest
+	1, // 8: omnirelay.mesh.control.v1.LeadershipShardService.SummarizeShards:output_type -> omnirelay.mesh.control.v1.SummarizeShardsResponse
+	3, // 9: omnirelay.mesh.control.v1.LeadershipShardService.DeclareShards:output_type -> omnirelay.mesh.control.v1.DeclareShardsResponse
+	5, // 10: omnirelay.mesh.control.v1.LeadershipShardService.JoinShards:output_type -> omnirelay.mesh.control.v1.JoinShardsResponse
+	8, // [8:11] is the sub-list for method output_type
+	5, // [5:8] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_leadership_shard_proto_init() }
@@ -472,13 +707,14 @@ func file_leadership_shard_proto_init() {
 	if File_leadership_shard_proto != nil {
 		return
 	}
+	file_leadership_shard_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_shard_proto_rawDesc), len(file_leadership_shard_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	LeadershipShardService_SummarizeShards_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipShardService/SummarizeShards"
 	LeadershipShardService_DeclareShards_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipShardService/DeclareShards"
+	LeadershipShardService_JoinShards_FullMethodName      = "/omnirelay.mesh.control.v1.LeadershipShardService/JoinShards"
 )
 
 // LeadershipShardServiceClient is the client API for LeadershipShardService service.
@@ -37,6 +38,10 @@ type LeadershipShardServiceClient interface {
 	// share the work. It declares nothing while a scope of the set has another count. It needs the same grants as
 	// DeclareScopes with only_new. If callers may disagree about the count, each must first declare shard 0000 with DeclareScopes.
 	DeclareShards(ctx context.Context, in *DeclareShardsRequest, opts ...grpc.CallOption) (*DeclareShardsResponse, error)
+	// JoinShards is all that a worker needs besides its candidacy. It fails with conflict if the set has another count, and
+	// otherwise declares missing shards, as DeclareShards does. A worker must call it for each of its sessions, and must open
+	// no shard under a session until the answer is ready. Every other count is then refused until that session ends.
+	JoinShards(ctx context.Context, in *JoinShardsRequest, opts ...grpc.CallOption) (*JoinShardsResponse, error)
 }
 
 type leadershipShardServiceClient struct {
@@ -67,6 +72,16 @@ func (c *leadershipShardServiceClient) DeclareShards(ctx context.Context, in *De
 	return out, nil
 }
 
+func (c *leadershipShardServiceClient) JoinShards(ctx context.Context, in *JoinShardsRequest, opts ...grpc.CallOption) (*JoinShardsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(JoinShardsResponse)
+	err := c.cc.Invoke(ctx, LeadershipShardService_JoinShards_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LeadershipShardServiceServer is the server API for LeadershipShardService service.
 // All implementations must embed UnimplementedLeadershipShardServiceServer
 // for forward compatibility.
@@ -79,6 +94,10 @@ type LeadershipShardServiceServer interface {
 	// share the work. It declares nothing while a scope of the set has another count. It needs the same grants as
 	// DeclareScopes with only_new. If callers may disagree about the count, each must first declare shard 0000 with DeclareScopes.
 	DeclareShards(context.Context, *DeclareShardsRequest) (*DeclareShardsResponse, error)
+	// JoinShards is all that a worker needs besides its candidacy. It fails with conflict if the set has another count, and
+	// otherwise declares missing shards, as DeclareShards does. A worker must call it for each of its sessions, and must open
+	// no shard under a session until the answer is ready. Every other count is then refused until that session ends.
+	JoinShards(context.Context, *JoinShardsRequest) (*JoinShardsResponse, error)
 	mustEmbedUnimplementedLeadershipShardServiceServer()
 }
 
@@ -94,6 +113,9 @@ func (UnimplementedLeadershipShardServiceServer) SummarizeShards(context.Context
 }
 func (UnimplementedLeadershipShardServiceServer) DeclareShards(context.Context, *DeclareShardsRequest) (*DeclareShardsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeclareShards not implemented")
+}
+func (UnimplementedLeadershipShardServiceServer) JoinShards(context.Context, *JoinShardsRequest) (*JoinShardsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method JoinShards not implemented")
 }
 func (UnimplementedLeadershipShardServiceServer) mustEmbedUnimplementedLeadershipShardServiceServer() {
 }
@@ -153,6 +175,24 @@ func _LeadershipShardService_DeclareShards_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LeadershipShardService_JoinShards_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JoinShardsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipShardServiceServer).JoinShards(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipShardService_JoinShards_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipShardServiceServer).JoinShards(ctx, req.(*JoinShardsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // LeadershipShardService_ServiceDesc is the grpc.ServiceDesc for LeadershipShardService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -167,6 +207,10 @@ var LeadershipShardService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeclareShards",
 			Handler:    _LeadershipShardService_DeclareShards_Handler,
+		},
+		{
+			MethodName: "JoinShards",
+			Handler:    _LeadershipShardService_JoinShards_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -4,8 +4,11 @@ package shardset
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +28,13 @@ const (
 	maxCounts = 3
 	digits    = 4
 )
+
+// Of returns the shard of a key, counting from 0. Stored data depends on this mapping, so it must never change.
+func Of(key string, count int) int {
+	sum := sha256.Sum256([]byte(key))
+	shard, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(count))
+	return int(shard)
+}
 
 // Scope returns the scope id of a shard.
 func Scope(name string, shard int) string {
@@ -157,12 +167,16 @@ func CheckLabel(scope, label string, count int) error {
 }
 
 // Check returns an error if the set has another count. unlabelled means that the caller has found the set without labels
-// and with its own count before, so a smaller set has only lost shards.
+// and with its own count before, so a smaller set has only lost shards. Labels decide first, then live workers, and only then
+// the numbers of the declared shards.
 func Check(s *controlpb.ShardSummary, name string, count int, unlabelled bool) error {
 	for _, c := range s.GetCounts() {
 		if err := CheckLabel(c.GetScope(), c.GetLabel(), count); err != nil {
 			return err
 		}
+	}
+	if len(s.GetWorkers()) > 0 {
+		return checkWorkers(s, name, count)
 	}
 	if Unlabelled(s) && int(extent(s.GetRanges())) == count {
 		return nil // also if a member has added the last scope, as a worker does after that shard was retired

@@ -242,6 +242,10 @@ func (s *fakeService) DeclareShards(ctx context.Context, r *controlpb.DeclareSha
 	return ask[*controlpb.DeclareShardsResponse](s, ctx, r)
 }
 
+func (s *fakeService) JoinShards(ctx context.Context, r *controlpb.JoinShardsRequest) (*controlpb.JoinShardsResponse, error) {
+	return ask[*controlpb.JoinShardsResponse](s, ctx, r)
+}
+
 func (s *fakeService) ExplainWait(ctx context.Context, r *controlpb.ExplainWaitRequest) (*controlpb.ExplainWaitResponse, error) {
 	return ask[*controlpb.ExplainWaitResponse](s, ctx, r)
 }

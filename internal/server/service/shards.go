@@ -1,10 +1,12 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -33,6 +35,9 @@ func (s *Server) SummarizeShards(ctx context.Context, r *controlpb.SummarizeShar
 		return nil, err
 	}
 	summary, err := s.shardSummary(r.GetName())
+	if err == nil && r.Count != nil {
+		err = cmp.Or(checkShardCount(r.GetCount()), countConflict(shardset.Check(summary, r.GetName(), int(r.GetCount()), false)))
+	}
 	return &controlpb.SummarizeShardsResponse{Summary: summary}, err
 }
 
@@ -42,8 +47,8 @@ func (s *Server) DeclareShards(ctx context.Context, r *controlpb.DeclareShardsRe
 	if err := mayDeclare(access.CallerFrom(ctx), shardDeclaration(r, nil)); err != nil {
 		return nil, err
 	}
-	if r.GetCount() < 1 || r.GetCount() > shardset.Max {
-		return nil, core.Invalid("count", "%d shards; want 1 to %d", r.GetCount(), shardset.Max)
+	if err := checkShardCount(r.GetCount()); err != nil {
+		return nil, err
 	}
 	began := time.Now()
 	if err := s.prepareShards(ctx, r.GetName()); err != nil {
@@ -129,8 +134,32 @@ func (s *Server) prepareShards(ctx context.Context, name string) error {
 	return s.prepareRead(ctx, "", true)
 }
 
+func checkShardCount(count uint32) error {
+	if count < 1 || count > shardset.Max {
+		return core.Invalid("count", "%d shards; want 1 to %d", count, shardset.Max)
+	}
+	return nil
+}
+
+// countConflict turns the result of [shardset.Check] into a refusal.
+func countConflict(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &core.Error{Code: core.CodeConflict, Field: "count", Message: strings.TrimPrefix(err.Error(), "shards: ")}
+}
+
+// shardSummary describes the declared shards of a set and its workers, as of one revision.
 func (s *Server) shardSummary(name string) (*controlpb.ShardSummary, error) {
-	return s.shards.summaries.Summary(name, func(look func(*logpb.State)) error {
-		return s.Read(func(g *registry.Registry, _ replica.Status) { look(g.State()) })
+	var workers []*controlpb.ShardWorker
+	declared, err := s.shards.summaries.Summary(name, func(look func(*logpb.State)) error {
+		return s.Read(func(g *registry.Registry, _ replica.Status) {
+			look(g.State())
+			workers = workersOf(g, name)
+		})
 	})
+	if err != nil {
+		return nil, err
+	}
+	return &controlpb.ShardSummary{Scopes: declared.Scopes, Ranges: declared.Ranges, Counts: declared.Counts, Workers: workers}, nil
 }
