@@ -3,9 +3,13 @@ package shards
 import (
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/route"
 )
+
+// exitsWithin is how long after the end of [Set.Run] a process is taken to be about to exit.
+const exitsWithin = time.Minute
 
 // Transport returns a round tripper that sends each request to the owner of its key. It otherwise behaves like
 // [route.Table.Transport].
@@ -32,9 +36,15 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 // process had set, except that cookies of other names and further values of lists such as Vary are kept. A header that next
 // removes stays removed.
 //
+// For a minute after [Set.Run] or [Set.RunAndDrain] has returned, each response ends its connection. The caller's next request then
+// reaches another worker, instead of racing this one's exit.
+//
 // If key reads the body, it must put an unread copy back.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if stopped := s.stoppedAt.Load(); stopped != nil && time.Since(*stopped) < exitsWithin {
+			w.Header().Set("Connection", "close")
+		}
 		shard := s.Of(key(r))
 		timed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			s.meters[shard].add(1)

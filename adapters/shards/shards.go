@@ -43,6 +43,8 @@ type Set struct {
 	filled atomic.Bool             // Table has waited once
 	gate   route.Gate
 	ready  readiness
+	// stoppedAt is when the last Run returned, or nil.
+	stoppedAt atomic.Pointer[time.Time]
 	// unlabelled means that the shards were found complete but without labelCount, as the nodes' configuration declares them.
 	unlabelled atomic.Bool
 	adopts     atomic.Bool     // at least one shard was found without labelCount
@@ -95,9 +97,12 @@ func (s *Set) labels() map[string]string { return shardset.Labels(s.count, s.unl
 // Scope returns the scope id of a shard.
 func (s *Set) Scope(shard int) string { return shardset.Scope(s.name, shard) }
 
-// Of returns the shard of a key, counting from 0. It reads the first 8 bytes of the key's SHA-256 hash as a big-endian
+// Of returns the shard of a key among count shards, counting from 0. It reads the first 8 bytes of the key's SHA-256 hash as a big-endian
 // number, and divides that range equally among the shards. This mapping never changes, so stored data can depend on it.
-func (s *Set) Of(key string) int { return shardset.Of(key, s.count) }
+func Of(key string, count int) int { return shardset.Of(key, count) }
+
+// Of returns the shard of a key in this set, as the function [Of] does.
+func (s *Set) Of(key string) int { return Of(key, s.count) }
 
 // Owner returns the last known owner of a key. If there is none, it waits as [route.Table.Leader] does.
 func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
@@ -131,6 +136,8 @@ type Callbacks struct {
 	// 30 s, or [client.Options.Grace]. Use [client.Leading] to check whether the process still owns the shard.
 	// A routed call from Lost to a shard that this process is closing waits for its whole timeout.
 	Lost func(ctx context.Context, shard int, t client.Token)
+	// NoStopLimit makes a handover wait for Lost for as long as the lease is renewed, unless [client.Options.Grace] is set.
+	NoStopLimit bool
 }
 
 // SetLinger sets how long a handover lets running calls finish; see [route.Gate.Linger]. Call it before [Set.Run].
@@ -166,9 +173,10 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 func (s *Set) own(ctx context.Context, within time.Duration, admitted *admission, on Callbacks) error {
 	all := []client.Scope{{
 		Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true, OnPrepare: s.onPrepare,
-		LimitStop: true, // one stalled caller must not keep a shard down
+		LimitStop: !on.NoStopLimit, // one stalled caller must not keep a shard down
 	}}
 	defer campaigns.add(s)()
+	defer func() { s.stoppedAt.Store(new(time.Now())) }()
 	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
 		if !admitted.await(ctx, t.Session) {
 			return nil
