@@ -43,6 +43,7 @@ func (w *world) Emit(e replica.Emission) {
 		}
 	}
 	if len(e.Records) > 0 && h.o.OnRecords != nil {
+		h.reportLeaseTakers(e.Records)
 		h.o.OnRecords(e.Records)
 	}
 	for _, d := range e.Requests {
@@ -57,6 +58,18 @@ func (w *world) Emit(e replica.Emission) {
 			a.err = d.Err
 		}
 		h.calls.answer(d.Tag, a)
+	}
+}
+
+// reportLeaseTakers calls [Options.OnLeaseTaken] for the elections among records.
+func (h *Host) reportLeaseTakers(records []*core.Record) {
+	if h.o.OnLeaseTaken == nil {
+		return
+	}
+	for _, r := range records {
+		if core.EventKind(r.Kind) == core.EventElected && core.DetailsOf(r).Basis == core.BasisLeaseTaken {
+			h.o.OnLeaseTaken(r.Fence, h.replica.Registry().LeaseTaker(r.Fence))
+		}
 	}
 }
 

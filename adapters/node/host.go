@@ -24,7 +24,7 @@ func (n *Node) hostOptions(boot log.Boot) host.Options {
 		},
 		Log: n.log, Boot: boot, Evaluation: c.EvaluationInterval, Logger: n.logger, Clock: n.env.Machine.Clock(),
 		Send:      func(messages []log.Message) { n.peers.Send(messages) },
-		OnRecords: n.metrics.Observe, OnPersist: n.metrics.Persisted, OnMember: n.remember,
+		OnRecords: n.metrics.Observe, OnLeaseTaken: n.metrics.LeaseTaken, OnPersist: n.metrics.Persisted, OnMember: n.remember,
 		OnCommand: n.metrics.Command, OnKeepalive: n.metrics.Keepalive,
 	}
 	if n.store != nil {

@@ -64,6 +64,7 @@ type history struct {
 	replay    replay
 	names     map[nameBudget]*rate.Limiter // see mayName
 	unnamed   unnamed                      // breaches that the current call of Observe has not named
+	takers    map[uint64]string            // by fence: the holderIdentity for an election that the next call of Observe logs
 }
 
 // past is what the records told of one scope.
@@ -103,13 +104,14 @@ func (m *Metrics) Observe(records []*core.Record) {
 		}
 		h.seq = r.Seq
 		if h.replay.covers(r) {
-			m.lines.add(slog.LevelInfo, m.kindOf(r).message, r, slog.Bool("replayed", true))
+			m.lines.add(slog.LevelInfo, m.kindOf(r).message, r, append(h.holder(r), slog.Bool("replayed", true))...)
 		} else {
 			m.report(r)
 		}
 		h.follow(r)
 	}
 	h.unnamed.flush(m)
+	h.takers = nil
 	// Most vacancies end with the entry in which they began.
 	for n := len(h.vacancies); n > 0 && !h.lasts(h.vacancies[n-1]); n-- {
 		h.vacancies = h.vacancies[:n-1]
@@ -135,7 +137,7 @@ func (m *Metrics) report(r *core.Record) {
 	if core.EventKind(r.Kind) == core.EventElected {
 		m.elected(m.history.past(r.Scope), r)
 	}
-	m.lines.add(k.level, k.message, r)
+	m.lines.add(k.level, k.message, r, m.history.holder(r)...)
 }
 
 // follow updates what is known about the scope of a record.
