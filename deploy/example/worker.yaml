@@ -27,6 +27,7 @@ spec:
           env:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: OMNIRELAY_PROCESS, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          lifecycle: {preStop: {sleep: {seconds: 5}}}
           readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 2, failureThreshold: 1}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: leadership, mountPath: /etc/omnirelay}, {name: witness, mountPath: /run/omnirelay}]

@@ -1,16 +1,15 @@
 // Command coordinator is a sharded order service. Its argument selects the role: coordinator, worker, ledger or client.
 //
-// docs/start/tutorial.md starts one ledger, one client, and several workers and coordinators beside `make run`. The
-// ledger keeps its high-water marks in ledger.marks; delete that file if you switch clusters.
-//
-// On several machines, give each worker a reachable -listen address, and give the ledger and the workers the same -ledger.
-// The example uses plain HTTP, and its ledger trusts any caller. docs/build/fencing.md shows how to refuse forged fencing
-// tokens, and how to guard PostgreSQL instead.
+// docs/start/tutorial.md starts one ledger, one client, and several workers and coordinators beside `make run`. The ledger keeps
+// its high-water marks in ledger.marks; delete that file if you switch clusters. On several machines, give each worker a reachable
+// -listen address, and give the ledger and the workers the same -ledger. The example uses plain HTTP, and its ledger trusts any
+// caller. docs/build/fencing.md shows how to refuse forged fencing tokens, and how to guard PostgreSQL instead.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -103,10 +102,11 @@ func worker(ctx context.Context) {
 		}
 		fmt.Fprint(w, c.Process())
 	})))
-	go func() { check(http.Serve(listener, mux)) }()
+	server := &http.Server{Handler: mux}
+	go func() { check(server.Serve(listener)) }()
 	check(orders.RunAndDrain(ctx, drainWithin, shards.Callbacks{Gained: load}))
-	check(c.Close())
-	time.Sleep(time.Second) // callers that do not know the new owners yet need an answer, so that they can retry
+	time.Sleep(time.Second) // late orders are still forwarded, which needs the client
+	check(server.Shutdown(context.Background()))
 }
 
 // load is where a real worker reads the state of a shard.
@@ -193,7 +193,7 @@ func must[T any](v T, err error) T {
 }
 
 func check(err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, http.ErrServerClosed) {
 		log.Fatal(err)
 	}
 }

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -37,7 +38,8 @@ func main() {
 		t, _ := client.TokenOf(r.Context())
 		fmt.Fprintf(w, "order %d.%d by %s\n", t.Fence, counts[orders.Of(customer(r))].Add(1), t.Address)
 	}
-	go func() { check(http.Serve(listener, orders.Handler(customer, nil, http.HandlerFunc(order)))) }()
+	server := &http.Server{Handler: orders.Handler(customer, nil, http.HandlerFunc(order))}
+	go func() { check(server.Serve(listener)) }()
 	fmt.Printf("curl -X POST http://%s/alice\n", listener.Addr())
 
 	// After SIGTERM, this serves each shard until another process is ready for it, for at most 20 s.
@@ -45,10 +47,12 @@ func main() {
 		counts[shard].Store(0) // load the shard's state here, and save it in Lost
 		return nil
 	}}))
+	time.Sleep(time.Second) // late orders are still forwarded, which needs the client
+	check(server.Shutdown(context.Background()))
 }
 
 func check(err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, http.ErrServerClosed) {
 		log.Fatal(err)
 	}
 }
