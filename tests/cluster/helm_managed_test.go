@@ -164,3 +164,20 @@ func TestTheChartsJobMatchesEveryRule(t *testing.T) {
 		}
 	}
 }
+
+func TestTheServiceOfReadyNodes(t *testing.T) {
+	t.Parallel()
+	const names = "elections-2.elections.shop.svc,elections.shop.svc,elections-ready.shop.svc"
+	for _, values := range []string{"certificates: {enabled: true}", "certManager: {caSecret: ca}"} {
+		got := strings.ReplaceAll(renderCompact(t, values+"\nserviceMonitor: {enabled: true}"), `\`, "")
+		if !strings.Contains(got, names) {
+			t.Errorf("with %s, no certificate has the names %s: %s", values, names, got)
+		}
+		// The ServiceMonitor selects services by the nodes' labels.
+		const service = "app.kubernetes.io/name:leaderd-ready},name:elections-ready},spec:{ports:[{appProtocol:tcp,name:http,port:7411}]," +
+			"selector:{app.kubernetes.io/instance:elections,app.kubernetes.io/name:leaderd}}}"
+		if !strings.Contains(got, service) {
+			t.Errorf("with %s, there is no service with %s: %s", values, service, got)
+		}
+	}
+}

@@ -169,6 +169,7 @@ func testScaling(d *kubeDeployment) {
 	d.issueForNewPods("leaderd-3", "leaderd-4")
 	d.follow(d.recipe(d.recipes, "Add nodes")...)
 	d.wantVoters("leaderd-0 leaderd-1 leaderd-2 leaderd-3 leaderd-4")
+	d.run(`for pod in leaderd-0 leaderd-4; do ./omnirelay cert show tls/$pod.pem | grep -F "leaderd-ready.$NAMESPACE.svc"; done`)
 	d.awaitBudget(5, 1)
 
 	shrink := command(d.t, d.recipe(d.recipes, "Remove nodes")[1], "helm upgrade")

@@ -29,6 +29,11 @@
 {{- toJson $nodes }}
 {{- end }}
 
+{{/* A JSON list of the services' host names, which every node's certificate has. */}}
+{{- define "leaderd.serviceHosts" -}}
+{{- list (printf "%s.%s.svc" .Release.Name .Release.Namespace) (printf "%s-ready.%s.svc" .Release.Name .Release.Namespace) | toJson }}
+{{- end }}
+
 {{/* A JSON list of the members, each with its id and grant. */}}
 {{- define "leaderd.members" -}}
 {{- $members := list }}

@@ -36,7 +36,7 @@
   {{- end }}
   {{- $nodes := list (dict "kind" "client" "role" "admin" "name" "kubectl-exec" "cert" "admin.pem" "key" "admin-key.pem") }}
   {{- range include "leaderd.nodes" . | fromJsonArray }}
-    {{- $nodes = append $nodes (dict "kind" "node" "name" .id "hosts" (list .host (printf "%s.%s.svc" $release $.Release.Namespace))
+    {{- $nodes = append $nodes (dict "kind" "node" "name" .id "hosts" (prepend (include "leaderd.serviceHosts" $ | fromJsonArray) .host)
       "cert" (print .pod ".pem") "key" (print .pod "-key.pem")) }}
   {{- end }}
   {{- $secrets := list (dict "name" (include "leaderd.tlsSecret" .) "ca" "ca.pem" "certificates" $nodes) }}

@@ -23,7 +23,7 @@ spec:
   commonName: {{ quote .id }}
   uris: [{{ printf "spiffe://%s/node/%s" $.Values.clusterId .id | quote }}]
   # Peers verify the node id, and clients the name that they dial. The loopback names are for kubectl port-forward.
-  dnsNames: [{{ quote .id }}, {{ .host }}, {{ $.Release.Name }}.{{ $.Release.Namespace }}.svc, localhost]
+  dnsNames: {{ concat (list .id .host) (include "leaderd.serviceHosts" $ | fromJsonArray) (list "localhost") | toJson }}
   ipAddresses: [127.0.0.1]
 {{- end }}
 {{- range include "leaderd.members" $ | fromJsonArray }}

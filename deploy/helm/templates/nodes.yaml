@@ -21,6 +21,19 @@ spec:
     - {name: grpc, port: 7412, appProtocol: tcp}
     - {name: peer, port: 7413, appProtocol: tcp}
 ---
+# For clients that know only one address, such as Kubernetes' electors.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ print .Release.Name "-ready" | quote }}
+  # With the nodes' labels, a ServiceMonitor would scrape every pod twice.
+  labels: {app.kubernetes.io/name: leaderd-ready, app.kubernetes.io/instance: {{ $name }}}
+  annotations: {{ include "leaderd.meshAnnotations" . }}
+spec:
+  selector: {{ $labels }}
+  ports:
+    - {name: http, port: 7411, appProtocol: tcp}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: {{ $name }}, labels: {{ $labels }}}
