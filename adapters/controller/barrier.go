@@ -1,0 +1,108 @@
+package controller
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/go-logr/logr"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
+)
+
+// A consistent list has the resource version of the whole store. An informer reaches that version only with its next event, or with
+// a bookmark about a minute later. An informer whose objects do not change is therefore compared with the list, object by object.
+//
+// That comparison cannot see an object that was both created and deleted while the informer lagged, if nothing else changed
+// afterwards. Such an object appears in the cache briefly, and its deletion follows.
+
+// pageSize limits the memory that a comparison needs.
+const pageSize = 1000
+
+var (
+	comparePauses = wait.Backoff{Duration: time.Millisecond, Factor: 1.5, Cap: 100 * time.Millisecond, Steps: math.MaxInt}
+	listPauses    = wait.Backoff{Duration: 100 * time.Millisecond, Factor: 2, Jitter: 0.5, Cap: 5 * time.Second, Steps: math.MaxInt}
+)
+
+type informer struct {
+	cache.SharedIndexInformer
+	lister cache.ListerWithContext
+	kind   string
+}
+
+// snapshot is the state of an informer's objects in the API server.
+type snapshot struct {
+	version  string
+	versions map[cache.ObjectName]string // incomplete if the informer has reached version
+}
+
+// catchUp returns when the informer has all that the API server had stored at the time of the call.
+func (i *informer) catchUp(ctx context.Context, log logr.Logger) error {
+	return listPauses.DelayFunc().Until(ctx, true, true, func(ctx context.Context) (bool, error) {
+		s, err := i.list(ctx)
+		switch {
+		case err == nil:
+			return true, comparePauses.DelayFunc().Until(ctx, true, true, func(context.Context) (bool, error) {
+				return i.IsStopped() || i.HasSynced() && (i.reached(s.version) || i.equals(s)), nil
+			})
+		case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // its informer fails too, and must not stop all other controllers
+			log.Error(err, "cannot list a cached kind; going on without waiting for it", "kind", i.kind)
+			return true, nil
+		case ctx.Err() == nil:
+			log.Error(err, "cannot list a cached kind; retrying", "kind", i.kind)
+		}
+		return i.IsStopped(), nil
+	})
+}
+
+// list reads a snapshot, and stops early if the informer reaches its version.
+func (i *informer) list(ctx context.Context) (snapshot, error) {
+	s := snapshot{versions: map[cache.ObjectName]string{}}
+	for o := (metav1.ListOptions{Limit: pageSize}); ; {
+		page, err := i.lister.ListWithContext(ctx, o)
+		if err != nil {
+			return s, err
+		}
+		if o.Continue, err = s.add(page); err != nil || o.Continue == "" || i.reached(s.version) {
+			return s, err
+		}
+	}
+}
+
+// add records a page, and returns the token for the next one.
+func (s *snapshot) add(page runtime.Object) (next string, _ error) {
+	list, err := meta.ListAccessor(page)
+	if err != nil {
+		return "", err
+	}
+	s.version = list.GetResourceVersion()
+	return list.GetContinue(), meta.EachListItem(page, func(item runtime.Object) error {
+		object, err := meta.Accessor(item)
+		if err == nil {
+			s.versions[cache.MetaObjectToName(object)] = object.GetResourceVersion()
+		}
+		return err
+	})
+}
+
+// reached is false if the versions are not numbers, which an aggregated API server may choose.
+func (i *informer) reached(version string) bool {
+	order, err := resourceversion.CompareResourceVersion(i.GetStore().LastStoreSyncResourceVersion(), version)
+	return err == nil && order >= 0
+}
+
+func (i *informer) equals(s snapshot) bool {
+	items := i.GetStore().List()
+	for _, item := range items {
+		object, err := meta.Accessor(item)
+		if err != nil || s.versions[cache.MetaObjectToName(object)] != object.GetResourceVersion() {
+			return false
+		}
+	}
+	return len(items) == len(s.versions)
+}

@@ -1,0 +1,246 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/internal/testkit/poll"
+	"github.com/omnirelay/leadership/internal/testkit/virtual"
+)
+
+func TestOnlyTheOwnerReconcilesAndTheStandbyIsWarm(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		if token, _ := client.TokenOf(w.firstCall(a, "n/x").ctx); token.Scope != scope || token.Fence != w.AwaitLeader(scope, a.client).Fence {
+			t.Errorf("the context carries %+v", token)
+		}
+		pass(time.Minute)
+		b.down.Store(true)
+		if len(w.callsOf(b, "n/x")) > 0 || b.cached(t.Context(), &corev1.ConfigMap{}, "n/x") != "1" {
+			t.Error("the standby has reconciled, or its cache is cold")
+		}
+	})
+}
+
+// blockInA makes the reconciles of replica a wait for their context or for release. It reports whether the lease still held then.
+func blockInA(w *world, release <-chan struct{}) <-chan error {
+	leading := make(chan error, 8)
+	w.reconcile = func(ctx context.Context, r *replica, _ string) (ctrl.Result, error) {
+		if r.name == "a" {
+			select {
+			case <-ctx.Done():
+			case <-release:
+			}
+			leading <- client.Leading(ctx)
+		}
+		return ctrl.Result{}, nil
+	}
+	return leading
+}
+
+func TestTheContextEndsBeforeTheLeaseAndTheProcessGoesOn(t *testing.T) {
+	for _, handingOver := range []bool{false, true} {
+		t.Run(fmt.Sprint("handing over ", handingOver), func(t *testing.T) {
+			inBothModes(t, func(t *testing.T, w *world, scope string) {
+				leading := blockInA(w, nil)
+				a, b := w.pair(scope)
+				w.api.put("ConfigMap", "n/x", "1")
+				first := w.firstCall(a, "n/x")
+				if handingOver {
+					w.askToTransfer(scope, b)
+					pass(time.Second)
+				}
+				w.Cut("a")
+				if err := <-leading; err != nil || !errors.Is(context.Cause(first.ctx), client.ErrLeaseLapsed) {
+					t.Errorf("the context ended with %v; the lease then: %v", context.Cause(first.ctx), err)
+				}
+				w.firstCall(b, "n/x")
+				w.Heal("a")
+				b.stop()
+				poll.Until(t, "a reconciles again", func() bool { return len(w.callsOf(a, "n/x")) == 2 })
+			})
+		})
+	}
+}
+
+func TestErrReadsTheClockAfterASuspension(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		blockInA(w, nil)
+		a, _ := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		ctx := w.firstCall(a, "n/x").ctx
+		if w.Suspend("a", time.Hour); ctx.Err() == nil {
+			t.Error("the context outlives the lease")
+		}
+		if pass(time.Minute); !a.running() {
+			t.Errorf("the replica has ended, although its work stopped at once: %v", a.err)
+		}
+	})
+}
+
+func TestAHandoverWaitsForAReconcileWithoutLimit(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		release := make(chan struct{})
+		blockInA(w, release)
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		ctx := w.firstCall(a, "n/x").ctx
+		w.askToTransfer(scope, b)
+		pass(time.Second)
+		w.api.put("ConfigMap", "n/y", "1")
+		pass(3 * time.Minute)
+		if ctx.Err() != nil || len(w.callsOf(b, "n/x")) > 0 || len(w.callsOf(a, "n/y")) > 0 {
+			t.Errorf("during the handover, the context is %v and the calls are %v", ctx.Err(), w.calls)
+		}
+		close(release)
+		w.firstCall(b, "n/x")
+		w.firstCall(b, "n/y")
+	})
+}
+
+func TestAShutdownLetsAReconcileFinishAndThenCancelsIt(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		leading := blockInA(w, nil)
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		ctx := w.firstCall(a, "n/x").ctx
+		a.stop()
+		if pass(4 * time.Second); ctx.Err() != nil || len(w.callsOf(b, "n/x")) > 0 {
+			t.Errorf("after 4 s, the context is %v and the calls are %v", ctx.Err(), w.calls)
+		}
+		must(t, <-leading)
+		<-a.ended
+		must(t, a.err)
+		w.firstCall(b, "n/x")
+	})
+}
+
+func TestWorkThatOutlastsTheLeaseEndsTheProcess(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		w.reconcile = func(context.Context, *replica, string) (ctrl.Result, error) {
+			<-t.Context().Done()
+			return ctrl.Result{}, nil
+		}
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		w.firstCall(a, "n/x")
+		w.Cut("a")
+		if w.firstCall(b, "n/x"); a.running() {
+			t.Fatal("the successor reconciles beside its predecessor")
+		}
+		wantError(t, a.err, "work for "+scope+" has outlasted the lease")
+	})
+}
+
+func TestAReplicaWithoutTheAPIServerGivesWay(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		blockInA(w, nil)
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		w.firstCall(a, "n/x")
+		a.down.Store(true)
+		if pass(5 * time.Second); len(w.callsOf(b, "n/x")) > 0 {
+			t.Error("a short outage has moved the scope")
+		}
+		w.firstCall(b, "n/x")
+		a.down.Store(false)
+		b.stop()
+		poll.Until(t, "a reconciles again", func() bool { return len(w.callsOf(a, "n/x")) == 2 })
+	})
+}
+
+func TestASuccessorRepeatsRetriesAndDeletionsButRespectsPredicates(t *testing.T) {
+	inBothModes(t, func(t *testing.T, w *world, scope string) {
+		w.setup = func(_ *replica, b *builder.Builder) {
+			b.WithEventFilter(predicate.NewPredicateFuncs(func(o kube.Object) bool { return o.GetName() != "ignored" }))
+		}
+		w.reconcile = func(_ context.Context, _ *replica, name string) (ctrl.Result, error) {
+			if name == "n/retried" {
+				return ctrl.Result{RequeueAfter: time.Hour}, nil
+			}
+			return ctrl.Result{}, nil
+		}
+		for _, name := range []string{"n/retried", "n/ignored", "n/deleted", "n/long-gone"} {
+			w.api.put("ConfigMap", name, "1")
+		}
+		_, b := w.pair(scope)
+		w.api.delete("ConfigMap", "n/long-gone")
+		pass(12 * time.Minute)
+		w.Cut("a")
+		w.api.delete("ConfigMap", "n/deleted")
+		w.firstCall(b, "n/retried")
+		if c := w.firstCall(b, "n/deleted"); c.value != "" {
+			t.Errorf("the deleted object has the value %q", c.value)
+		}
+		if pass(time.Minute); len(w.callsOf(b, "n/ignored"))+len(w.callsOf(b, "n/long-gone")) > 0 {
+			t.Errorf("the successor has reconciled too much: %v", w.calls)
+		}
+	})
+}
+
+func TestTheKeyKeepsANamespaceTogether(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 8)
+		w.options.Key = func(r ctrl.Request) string { return r.Namespace }
+		w.start("a")
+		w.start("b")
+		pass(time.Minute)
+		for i := range 64 {
+			w.api.put("ConfigMap", fmt.Sprintf("n%d/x%d", i%16, i), "1")
+		}
+		pass(time.Second)
+		owners, shares := map[string]string{}, map[string]int{}
+		for _, c := range w.calls {
+			namespace, _, _ := strings.Cut(c.name, "/")
+			if other := owners[namespace]; other != "" && other != c.by {
+				t.Errorf("both replicas reconcile %s", namespace)
+			}
+			owners[namespace] = c.by
+			shares[c.by]++
+		}
+		if len(w.calls) != 64 || len(shares) != 2 {
+			t.Errorf("the replicas have reconciled %v objects, want 64 between both", shares)
+		}
+	})
+}
+
+func TestARollingUpdateToShardsHasOneOwnerAtATime(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		w.api.put("ConfigMap", "n/x", "1")
+		single := w.start("single")
+		w.firstCall(single, "n/x")
+		w.options.Shards = 4
+		sharded := w.start("sharded")
+		if pass(time.Minute); len(w.callsOf(sharded, "n/x")) > 0 {
+			t.Error("a shard is reconciled beside the single leader")
+		}
+		single.stop()
+		w.firstCall(sharded, "n/x")
+
+		w.options.Shards = 8
+		other := w.start("other")
+		<-other.ended
+		wantError(t, other.err, "8")
+		w.options.Shards = 0
+		back := w.start("back")
+		pass(5 * time.Second)
+		w.askToTransfer(leaderScope, back)
+		<-back.ended
+		if wantError(t, back.err, "set Shards to 4"); len(w.callsOf(back, "n/x")) > 0 {
+			t.Error("a single leader reconciles beside the shards")
+		}
+	})
+}
