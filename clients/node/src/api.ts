@@ -15,6 +15,8 @@ export interface Grant {
   token: Token
   handOver?: { reason: string, final: boolean, preparing: boolean }
   prepare?: boolean
+  opening?: boolean
+  pacedRetry?: boolean
 }
 
 export interface View {

@@ -1,4 +1,4 @@
-import { Campaign } from './campaign.js'
+import { Campaign, type Duty } from './campaign.js'
 import { GaveUp, Unavailable } from './errors.js'
 import { Job, type JobResult } from './job.js'
 import { readLeader, type Leader } from './leaders.js'
@@ -44,7 +44,9 @@ export class Client {
     checkWork(work)
     const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
     if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
-    await closable(options.signal, signal => new Campaign(this.#settings, stands, work).run(signal))
+    const { grace, log } = this.#settings
+    const duty: Duty = { stands, grace, work: leadership => perform(work, leaseOf(leadership).lease, log) }
+    await closable(options.signal, signal => new Campaign(this.#settings, duty).run(signal))
   }
 
   /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */

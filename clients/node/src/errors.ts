@@ -70,6 +70,16 @@ export class GuardNotReady extends LeadershipError {
   override name = 'GuardNotReady'
 }
 
+/** This process does not serve the shard of a key, or not under the fencing token that the call names. Nothing ran, so call the owner. */
+export class Misrouted extends LeadershipError {
+  override name = 'Misrouted'
+
+  /** The fence is 0 if the call named none. */
+  constructor(readonly scope: string, readonly fence = 0) {
+    super(`"${scope}" is not served here${fence ? ` under fence ${fence}: call its current leader` : ': call its leader'}`)
+  }
+}
+
 /** The outcome of a request is unknown, or the request may succeed later. Callers of the package never see this error. */
 export class Unavailable extends Error {}
 

@@ -76,8 +76,9 @@ export class Grants {
     for (const leadership of this.#held.values()) leadership.lose(why)
   }
 
-  #take({ token, handOver }: Grant, takenAt: number): Leadership | undefined {
-    const { scope, fenceToken } = token, { fence = 0, releasedAt = Infinity } = this.#fences.get(scope) ?? {}
+  #take(grant: Grant, takenAt: number): Leadership | undefined {
+    const { token, handOver } = grant, { scope, fenceToken } = token
+    const { fence = 0, releasedAt = Infinity } = this.#fences.get(scope) ?? {}
     if (fenceToken < fence) return undefined
     if (fenceToken === fence && this.#applied >= releasedAt) this.lingers?.({ scope, fenceToken })
     let gained
@@ -88,7 +89,7 @@ export class Grants {
       this.#held.set(scope, gained)
     }
     this.#unseen.delete(scope)
-    this.#held.get(scope)?.noteHandover(Boolean(handOver))
+    this.#held.get(scope)?.noteGrant(grant)
     if (handOver?.final) this.#held.get(scope)?.revoke(`the deadline of a handover has passed (${handOver.reason})`)
     else if (handOver && !handOver.preparing) this.#held.get(scope)?.stop(`a handover was requested (${handOver.reason})`)
     return gained

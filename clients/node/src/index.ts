@@ -1,10 +1,12 @@
 export { lead, leader, once, oncePer, run, watch } from './calls.js'
 export { Client, type Scopes } from './client.js'
 export {
-  Busy, GaveUp, GuardNotReady, HistoryLost, LeadershipError, LeaseEnded, NoAttemptsLeft, NotRecorded, Refused, StaleToken, Superseded,
+  Busy, GaveUp, GuardNotReady, HistoryLost, LeadershipError, LeaseEnded, Misrouted, NoAttemptsLeft, NotRecorded, Refused, StaleToken,
+  Superseded,
 } from './errors.js'
+export { authorityOf, type Authority, type ScopeOf } from './guard/authority.js'
 export { Guard, type GuardOptions } from './guard/guard.js'
-export { authorityOf, type Authority, type Middleware, type ScopeOf } from './guard/middleware.js'
+export type { Middleware } from './guard/middleware.js'
 export type { JobResult } from './job.js'
 export type { Leader } from './leaders.js'
 export type { JobLease, Lease, Work } from './lease.js'
@@ -13,5 +15,9 @@ export { guardSql } from './migration.js'
 export type { ClientOptions, JobOptions, LeadOptions, LockOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
 export { fenced, type FencedOptions } from './postgres.js'
 export type { OneScope, Scope } from './scope.js'
+export type { GateOptions, KeyOf } from './shards/http.js'
+export type { Readiness } from './shards/loads.js'
+export { Shards } from './shards/shards.js'
+export type { ShardCallback, WorkerOptions } from './shards/worker.js'
 export { close, endLease } from './testing.js'
 export type { LeadershipEvent } from './watch.js'

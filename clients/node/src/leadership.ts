@@ -1,20 +1,26 @@
-import type { Claim, Token } from './api.js'
+import type { Claim, Grant, Token } from './api.js'
 import { LeaseEnded } from './errors.js'
 import { Latch, type Signal } from './latch.js'
 import type { Log } from './log.js'
 import { after, idle, onAbort, settled, sleep } from './time.js'
 
-const stuckAfter = 30_000 // from the order to stop, or from a job's time limit
+/** When work counts as stuck, from the order to stop or from a job's time limit. */
+export const stuckAfter = 30_000
 
 /** One election of this process for one scope. The work sees it through a Lease. */
 export class Leadership {
   readonly claim: Claim
+  /** Whether {@link fail} has stopped the work. */
+  hasFailed = false
   readonly #stopped = new Latch()
   readonly #revoked = new Latch()
   readonly #lost = new Latch()
   readonly #exceeded = new Latch()
   #handover: Latch | undefined // a pending request; it is aborted when that is cancelled
   #controller: AbortController | undefined
+  #opening = false // the registry waits for the report that the shard is open
+  #reported = false
+  #pacedRetry = false
   #over = false // another process may lead; during a handover, that is later than the order to stop
 
   constructor(readonly token: Token, private readonly leaseIsValid: () => boolean, public log: Log) {
@@ -57,10 +63,39 @@ export class Leadership {
     this.#exceeded.abort()
   }
 
-  /** Notes whether the latest view has a handover request for the scope. */
-  noteHandover(isPending: boolean): void {
-    if (!isPending) this.#handover?.abort()
-    this.#handover = isPending ? this.#handover ?? new Latch() : undefined
+  /** Stops the work as a failure of this process, unless it was told to stop before. */
+  fail(why: string): void {
+    this.hasFailed ||= this.held()
+    this.stop(why)
+  }
+
+  /** Notes what the latest view says about the scope. */
+  noteGrant({ handOver, opening = false, pacedRetry = false }: Grant): void {
+    if (!handOver) this.#handover?.abort()
+    this.#handover = handOver ? this.#handover ?? new Latch() : undefined
+    this.#opening = opening
+    this.#pacedRetry = pacedRetry
+  }
+
+  /** Notes that the shard is served from now on, and returns whether the registry waits for that report. */
+  noteOpened(): boolean {
+    this.#reported = true
+    return this.#opening
+  }
+
+  /** Whether the registry decides when a shard that has not opened is tried again, so that this process need not back off. */
+  get isPaced(): boolean {
+    return this.#pacedRetry && !this.#reported
+  }
+
+  /**
+   * Returns the leadership of a part of the work, which may go on during a handover. It ends with the lease, and when `until` is
+   * aborted with a text as its reason. The caller must in the end stop it.
+   */
+  part(until: Signal): Leadership {
+    const part = new Leadership(this.token, this.leaseIsValid, this.log)
+    onAbort(part.stopped, onAbort(until, () => { part.stop(String(until.reason)) }))
+    return part
   }
 
   /** Stops the work because another process may lead now. It logs that once, unless the work has settled. */

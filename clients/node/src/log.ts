@@ -26,3 +26,16 @@ export function safeLog(log: Log = toConsole): Log {
     }
   }
 }
+
+/** Returns a log that writes only the first of the warnings that arise together, as they do for thousands of shards. */
+export function inBursts(log: Log): Log {
+  let count = 0
+  return (message, error) => {
+    if (count++ > 0) return
+    queueMicrotask(() => {
+      const more = count - 1
+      count = 0
+      log(more > 0 ? `${message} (and ${more} similar warnings)` : message, error)
+    })
+  }
+}

@@ -21,6 +21,7 @@ export interface Stand {
   selector: Omit<Scope, 'priority'>
   priority: number | undefined
   asLock?: true
+  reportsOpen?: true
 }
 
 const scopeNames: Names<Scope> = { id: true, kind: true, namespace: true, labels: true, priority: true }

@@ -7,7 +7,7 @@ import { leaderOf, type Leader } from './leaders.js'
 import { Nodes, problemOf } from './nodes.js'
 import type { Settings } from './settings.js'
 import { TimedOut } from './silence.js'
-import { after, jitter, now, onAbort, sleep } from './time.js'
+import { after, idle, jitter, now, onAbort, sleep } from './time.js'
 
 const connectWithin = 5000
 const defaultHeartbeat = 10_000 // in case a proxy drops the header that announces it
@@ -38,20 +38,23 @@ interface Subscription {
   path: string
   cursor: string
   within: number
+  background: boolean
   opened: () => void
 }
 
-/** Yields a snapshot and then every change, in order, across node failures. */
-export async function* events(settings: Settings, pattern: string, signal?: Signal): AsyncGenerator<LeadershipEvent, void> {
-  const nodes = new Nodes(settings), path = `/control/events/leadership${pattern && `?scope=${encodeURIComponent(pattern)}`}`
-  const backoff = nodes.newBackoff()
+/** Yields a snapshot and then every change, in order, across node failures. In the background, it keeps no process alive. */
+export async function* events(
+  settings: Settings, pattern: string, signal?: Signal, { background = false } = {},
+): AsyncGenerator<LeadershipEvent, void> {
+  const path = `/control/events/leadership${pattern && `?scope=${encodeURIComponent(pattern)}`}`
+  const nodes = new Nodes(settings, { background }), backoff = nodes.newBackoff(), pause = background ? idle : sleep
   let cursor = '', inSnapshot = false, unfinished = 0
   try {
     while (!signal?.aborted) {
       const connection = nodes.current
       let openedAt = Infinity
       const within = backoff?.timeout(connectWithin) ?? connectWithin
-      const stream = messages(connection, { path, cursor, within, opened: () => { openedAt = now() } }, signal)
+      const stream = messages(connection, { path, cursor, within, background, opened: () => { openedAt = now() } }, signal)
       try {
         for await (const { kind, scope = '', token, reason = '', revision, ordinal = 0 } of withWholeSnapshots(stream)) {
           if (signal?.aborted) return
@@ -70,7 +73,7 @@ export async function* events(settings: Settings, pattern: string, signal?: Sign
         if (nodes.failed(connection, error, backoff) instanceof Refused) throw error
       }
       if (inSnapshot) yield { kind: 'OBSERVED', scope: '', leader: undefined, reason: 'resync' }
-      if (inSnapshot && unfinished++ > 0) await sleep(jitter(doubled(firstPause, unfinished - 1, longestPause)), signal)
+      if (inSnapshot && unfinished++ > 0) await pause(jitter(doubled(firstPause, unfinished - 1, longestPause)), signal)
       else await nodes.pause(signal, backoff)
       inSnapshot = false
     }
@@ -95,21 +98,21 @@ async function* withWholeSnapshots(stream: AsyncIterable<Message>): AsyncGenerat
 
 // Reads the Server-Sent Events of one node. It fails after three missed heartbeats, which are not counted while the caller is busy.
 async function* messages(
-  connection: Connection, { path, cursor, within, opened }: Subscription, signal?: Signal,
+  connection: Connection, { path, cursor, within, background, opened }: Subscription, signal?: Signal,
 ): AsyncGenerator<Message, void> {
   const latch = new Latch()
   const abort = (): void => { latch.abort() }
   const forget = onAbort(signal, abort)
-  let cancel = after(within, abort)
+  let cancel = after(within, abort, !background)
   try {
-    const answer = await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, latch)
+    const answer = await connection.send({ path, background, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, latch)
     const { status, header, body } = answer
     if (status !== 200) throw await problemOf(answer, connection.settings)
     const silence = 3 * (Number(header('leadership-heartbeat-ms')) || defaultHeartbeat)
     let rest = ''
     opened()
     cancel()
-    cancel = after(silence, abort)
+    cancel = after(silence, abort, !background)
     for await (const part of typeof body === 'string' ? [body] : body.setEncoding('utf8') as AsyncIterable<string>) {
       cancel()
       const lines = (rest + part).split('\n')
@@ -117,7 +120,7 @@ async function* messages(
       if (rest.length > maxLine) throw new Error('an event is larger than 1 MiB')
       for (const line of lines) if (line.startsWith('data:') && !signal?.aborted) yield JSON.parse(line.slice(5)) as Message
       if (connection.outdated) return
-      cancel = after(silence, abort)
+      cancel = after(silence, abort, !background)
     }
   } catch (error) {
     throw latch.aborted ? new TimedOut('the node has sent nothing in time') : error

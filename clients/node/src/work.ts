@@ -7,11 +7,27 @@ import { isThenable, Queries } from './queries.js'
 
 /** Refuses a function whose return would not mean that its work has ended. */
 export function checkWork(work: unknown): void {
-  if (typeof work !== 'function') throw new TypeError('the work is not a function; pass the function itself, not the result of calling it')
-  if (types.isGeneratorFunction(work)) throw new TypeError('the work is a generator, which would never run; use an async function')
+  checkCallback('the work', work)
   if (work.length > 1 && !types.isAsyncFunction(work)) {
     throw new TypeError('the work takes a second parameter, but gets no callback; use an async function of the lease')
   }
+}
+
+export function checkCallback(name: string, callback: unknown): asserts callback is (...args: never[]) => unknown {
+  if (typeof callback !== 'function') {
+    throw new TypeError(`${name} is not a function; pass the function itself, not the result of calling it`)
+  }
+  if (types.isGeneratorFunction(callback)) throw new TypeError(`${name} is a generator, which would never run; use an async function`)
+}
+
+/**
+ * Awaits a result, and the promises in it if it is an array. Unlike {@link complete}, it looks no deeper, because the work for a
+ * shard often returns the state of all shards, as `states.set(shard, state)` does.
+ */
+export async function finish<T>(work: T | PromiseLike<T>): Promise<T> {
+  const result = await work, running = Array.isArray(result) ? result.filter(types.isPromise) : []
+  if (running.length > 0) await Promise.allSettled(running).then(() => Promise.all(running))
+  return result
 }
 
 /** Calls the work, and settles when it has run to its end, including the work in its result. See {@link complete} for `deep`. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 
-/** Calls one handler of a request on behalf of a guard. */
+/** Calls one handler of a request on behalf of a guard or a set of shards. */
 export type Around = (handler: () => unknown, next: (error: unknown) => void) => unknown
 
 type Handler = (...args: unknown[]) => unknown

@@ -1,14 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Hold } from './hold.js'
-import { admit, type Context, type ScopeOf } from './middleware.js'
-import { problemOf } from './protocol.js'
+import { admit, type Policy } from './middleware.js'
 
-/** The part of Fastify's request that the guard uses. */
+/** The part of Fastify's request that the package uses. */
 export interface RawRequest {
   raw: IncomingMessage
 }
 
-/** The part of Fastify's reply that the guard uses. */
+/** The part of Fastify's reply that the package uses. */
 export interface RawReply {
   raw: ServerResponse
 }
@@ -22,14 +21,14 @@ interface Reply extends RawReply {
 
 /** Wraps the handler itself, because no hook of Fastify is called when a handler returns after a timeout or a disconnect. */
 export function fastifyHandler(
-  scopeOf: ScopeOf<RawRequest>, handler: (request: RawRequest, reply: RawReply) => unknown, context: Context,
+  policy: Policy<RawRequest>, handler: (request: RawRequest, reply: RawReply) => unknown,
 ): (request: RawRequest, reply: Reply) => Promise<unknown> {
   return async function (this: unknown, request, reply) {
     let hold: Hold | boolean
     try {
-      hold = await admit(() => scopeOf(request), request.raw, reply.raw, context)
+      hold = await admit(policy.entrance(request, request.raw), request.raw, reply.raw, policy)
     } catch (error) {
-      const problem = problemOf(request.raw, error)
+      const problem = policy.refusal(request.raw, error)
       if (!problem) throw error
       return reply.code(problem.status).headers(problem.headers).send(Buffer.from(problem.body))
     }

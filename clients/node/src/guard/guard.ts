@@ -7,10 +7,11 @@ import { Queries } from '../queries.js'
 import { checkScopeId } from '../scope.js'
 import { checkDuration, settled, sleep } from '../time.js'
 import { complete } from '../work.js'
+import { guardPolicy, type Context, type ScopeOf } from './authority.js'
 import { fastifyHandler, type RawReply, type RawRequest } from './fastify.js'
 import { Gate, type Action } from './gate.js'
 import { raiseMark } from './marks.js'
-import { middleware, type Context, type Middleware, type ScopeOf } from './middleware.js'
+import { middleware, type Middleware } from './middleware.js'
 import { Peers } from './peers.js'
 
 const maxGates = 16_384 // beyond that, idle scopes are read from disk again
@@ -57,7 +58,7 @@ export class Guard {
 
   /** Returns Express or Connect middleware that admits only the current leader of a scope, until the request's work has ended. */
   middleware<R extends IncomingMessage = IncomingMessage>(scope: string | ScopeOf<R>): Middleware<R> {
-    return middleware(toScopeOf(scope), this.#context)
+    return middleware(guardPolicy(toScopeOf(scope), this.#context))
   }
 
   /** Wraps the handler of a Fastify route, so that it runs only for the current leader of a scope. */
@@ -67,7 +68,7 @@ export class Guard {
     scope: string | ScopeOf<Q>, handler: (request: Q, reply: P) => T,
   ): (request: Q, reply: P) => Promise<Awaited<T>>
   fastify(scope: string | ScopeOf<RawRequest>, handler: (request: RawRequest, reply: RawReply) => unknown): unknown {
-    return fastifyHandler(toScopeOf(scope), handler, this.#context)
+    return fastifyHandler(guardPolicy(toScopeOf(scope), this.#context), handler)
   }
 
   /** Calls an action under a fence, or throws {@link StaleToken} or {@link GuardNotReady}. A higher fence aborts the signal and waits. */

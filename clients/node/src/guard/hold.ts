@@ -1,12 +1,19 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
+import type { Signal } from '../latch.js'
 import type { Log } from '../log.js'
 import { after, onAbort } from '../time.js'
-import type { Action } from './gate.js'
 import { pathOf } from './protocol.js'
 
 const responseGrace = 1000 // how long a response may take after a successor has arrived
 const defaultAbandonAfter = 30_000 // only for a handler that may be waiting for its client
+
+/** The permission for one request. */
+export interface Admission {
+  /** Aborted when a successor waits for the request. */
+  signal: Signal
+  end: () => void
+}
 
 export interface HoldOptions {
   abandonAfter: number | undefined
@@ -21,6 +28,7 @@ export interface HoldOptions {
 export class Hold {
   released = false
   readonly #responded: Promise<void>
+  readonly #forgetSignal: () => void
   #resolve!: () => void
   #begun = false
   #ended = false
@@ -32,7 +40,7 @@ export class Hold {
   #timer: NodeJS.Timeout | undefined
 
   constructor(
-    private readonly action: Action, private readonly request: IncomingMessage, private readonly response: ServerResponse,
+    private readonly action: Admission, private readonly request: IncomingMessage, private readonly response: ServerResponse,
     private readonly options: HoldOptions,
   ) {
     this.#responded = new Promise(resolve => { this.#resolve = resolve })
@@ -53,7 +61,7 @@ export class Hold {
       this.#source = source.once('close', () => { this.#checkSoon() })
       this.#checkSoon()
     })
-    onAbort(action.signal, () => { this.#overtaken() })
+    this.#forgetSignal = onAbort(action.signal, () => { this.#overtaken() })
   }
 
   /** Calls a handler, and keeps the admission until the promise that it returns has settled. */
@@ -107,6 +115,7 @@ export class Hold {
   #release(): void {
     this.released = true
     clearTimeout(this.#timer)
+    this.#forgetSignal()
     this.action.end()
   }
 
@@ -126,7 +135,7 @@ export class Hold {
         this.#timer?.refresh()
         return
       }
-      log(`the handler of ${pathOf(this.request)} never ended its response; the guard no longer waits for it`)
+      log(`the handler of ${pathOf(this.request)} never ended its response; successors no longer wait for it`)
       this.#release()
     }, ms).unref()
   }

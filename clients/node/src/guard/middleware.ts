@@ -1,76 +1,60 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { messageOf } from '../errors.js'
-import { checkScopeId } from '../scope.js'
 import { aroundHandlers } from './express.js'
-import type { Action } from './gate.js'
-import { Hold, type HoldOptions } from './hold.js'
-import { claimOf, Problem, problemOf } from './protocol.js'
+import { Hold, type Admission, type HoldOptions } from './hold.js'
+import type { Answer } from './protocol.js'
 
-/** Returns the scope that a request acts on, or null for a request that needs no leader. An error results in status 400. */
-export type ScopeOf<R> = (request: R) => string | null
+export type Middleware<R> = (request: R, response: ServerResponse, next: (error?: unknown) => unknown) => void
 
-export type Middleware<R> = (request: R, response: ServerResponse, next: (error?: unknown) => void) => void
+/** Admits one request, or rejects with the reason not to. It can be called again after the admission has ended. */
+export type Entrance = () => Promise<Admission>
 
-/** The leadership under which a request was admitted. */
-export interface Authority {
-  scope: string
-  fence: number
-  /** Aborted with {@link StaleToken} when a newer leader arrives. The handler should then stop and end the response. */
-  signal: AbortSignal
+/** Decides which requests run, for a guard or a set of shards. */
+export interface Policy<R> extends HoldOptions {
+  /** Returns null for a request that needs no admission. It throws if the request is malformed. */
+  entrance(request: R, raw: IncomingMessage): Entrance | null
+  /** Returns the response to a refusal, or undefined for any other error. */
+  refusal(raw: IncomingMessage, error: unknown): Answer | undefined
 }
 
-export interface Context extends HoldOptions {
-  enter: (scope: string, fence: number) => Promise<Action>
-}
-
-// The ES module and the CommonJS module can both be loaded in one program, and share this key.
-const authority = Symbol.for('@omnirelay/leadership.authority')
-
-/** Returns the leadership under which a guard admitted a request. It throws if no guard did. */
-export function authorityOf(request: IncomingMessage): Authority {
-  const found = Reflect.get(request, authority) as Authority | undefined
-  if (!found) throw new TypeError('no guard has admitted this request; put guard.middleware(scope) before its handler')
-  return found
-}
-
-/** Resolves to the hold of an admitted request, to true if it needs no leader, and to false if it was answered or closed meanwhile. */
+/** Resolves to the hold of an admitted request, to true if it needs no admission, and to false if it was answered or closed meanwhile. */
 export async function admit(
-  scopeOf: () => string | null, request: IncomingMessage, response: ServerResponse, context: Context,
+  enter: Entrance | null, request: IncomingMessage, response: ServerResponse, options: HoldOptions,
 ): Promise<Hold | boolean> {
-  const scope = wantedScope(scopeOf)
-  if (scope === null) return true
-  const fence = claimOf(request, scope), action = await context.enter(scope, fence)
-  if (response.closed || response.writableEnded || action.signal.aborted) {
-    action.end()
-    action.signal.throwIfAborted()
-    return false
-  }
-  Reflect.set(request, authority, { scope, fence, signal: action.signal })
-  return new Hold(action, request, response, context)
+  if (!enter) return true
+  const admission = await enter(), { signal } = admission, isOvertaken = signal.aborted
+  if (!response.closed && !response.writableEnded && !isOvertaken) return new Hold(admission, request, response, options)
+  admission.end()
+  if (isOvertaken) throw signal.reason
+  return false
 }
 
-export function middleware<R extends IncomingMessage>(scopeOf: ScopeOf<R>, context: Context): Middleware<R> {
+export function middleware<R extends IncomingMessage>(policy: Policy<R>): Middleware<R> {
+  async function pass(request: R, response: ServerResponse): Promise<Hold | boolean> {
+    const enter = policy.entrance(request, request), hold = await admit(enter, request, response, policy)
+    if (enter && hold instanceof Hold) holdHandlers(hold, request, enter)
+    return hold
+  }
   return (request, response, next) => {
-    admit(() => scopeOf(request), request, response, context).then(hold => {
-      if (hold instanceof Hold) holdHandlers(hold, request, context)
+    pass(request, response).then(hold => {
+      if (hold instanceof Hold) return hold.run(next) // in a plain server, it is the handler
       if (hold) next()
+      return undefined
     }, (error: unknown) => {
-      const problem = problemOf(request, error)
+      const problem = policy.refusal(request, error)
       if (!problem) next(error)
       else if (!response.headersSent) response.writeHead(problem.status, problem.headers).end(problem.body)
     }).catch((error: unknown) => { // Express catches the errors of handlers, but a plain server does not
-      context.log('a guarded handler failed', error)
+      policy.log('a guarded handler failed', error)
       response.destroy()
     })
   }
 }
 
-function holdHandlers(hold: Hold, request: IncomingMessage, context: Context): void {
-  const { scope, fence } = authorityOf(request)
+function holdHandlers(hold: Hold, request: IncomingMessage, enter: Entrance): void {
   aroundHandlers(request, (handler, next) => {
     if (!hold.released) return hold.run(handler)
     // A timeout has answered before this handler's turn, so the handler needs an admission of its own.
-    return context.enter(scope, fence).then(async ({ end }) => {
+    return enter().then(async ({ end }) => {
       try {
         await handler()
       } finally {
@@ -78,13 +62,4 @@ function holdHandlers(hold: Hold, request: IncomingMessage, context: Context): v
       }
     }).catch(next)
   })
-}
-
-function wantedScope(scopeOf: () => string | null): string | null {
-  try {
-    const scope = scopeOf()
-    return scope === null ? null : checkScopeId(scope) // undefined is usually a mistake, and must not open the route
-  } catch (error) {
-    throw new Problem('authority-invalid', 'scope', messageOf(error))
-  }
 }

@@ -41,7 +41,8 @@ export function pathOf(request: IncomingMessage & { originalUrl?: string }): str
   return (request.originalUrl ?? request.url ?? '').replace(/\?.*/s, '')
 }
 
-interface Answer {
+/** The response to a request that was not admitted. */
+export interface Answer {
   status: number
   headers: Record<string, string>
   body: string

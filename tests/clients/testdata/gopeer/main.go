@@ -3,20 +3,24 @@
 //	gopeer call SCOPE URL   leads the scope, and posts to the URL through the SDK whenever a line arrives on standard input
 //	gopeer guard MARKS      serves HTTP behind the Go guard, with the path as the scope, and prints its URL
 //	gopeer periods          prints the key and schedule for each line "UNIX-MILLISECONDS PERIOD ZONE"
+//	gopeer shards NAME N    is a worker of a set, with the path as the key; it prints its address, and drains when its input ends
 package main
 
 import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/adapters/shards"
 )
 
 func main() {
@@ -27,6 +31,8 @@ func main() {
 		guard()
 	case "periods":
 		periods()
+	case "shards":
+		worker(os.Args[2], must(strconv.Atoi(os.Args[3])))
 	}
 }
 
@@ -62,6 +68,22 @@ func guard() {
 	fmt.Println("listening http://" + listener.Addr().String())
 	scope := func(r *http.Request) (string, error) { return r.URL.Path[1:], nil }
 	log.Fatal(http.Serve(listener, g.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), scope)))
+}
+
+func worker(name string, count int) {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	prepare := func(context.Context, client.Token) error { return nil }
+	c := must(client.New(client.Options{TTL: time.Minute, Address: listener.Addr().String(), Prepare: prepare}))
+	set := must(shards.Open(context.Background(), c, name, count))
+	key := func(r *http.Request) string { return r.URL.Path[1:] }
+	answer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "go") })
+	go func() { log.Fatal(http.Serve(listener, set.Handler(key, nil, answer))) }()
+	fmt.Println("listening", listener.Addr())
+
+	ctx, drain := context.WithCancel(context.Background())
+	go func() { _, _ = io.Copy(io.Discard, os.Stdin); drain() }()
+	fmt.Println("drained", set.RunAndDrain(ctx, time.Hour, shards.Callbacks{}))
+	select {} // it forwards calls until it is killed
 }
 
 func periods() {
