@@ -205,20 +205,35 @@ class ResultsTest(BatchCase):
         first, second = self.sent("resign")
         self.assertEqual(first, second)
 
-    def test_a_refused_result_fails_alone(self) -> None:
-        def overtake() -> None:
-            (session,), claim = self.pool.sessions.values(), self.sent("resign")[0]["finished"][0]
-            with contextlib.closing(Nodes(route(self.options), PATIENCE)) as nodes:
-                nodes.post(f"{session.path}/resign", {"givenUp": [{name: claim[name] for name in ("scope", "fenceToken")}]})
-            leadership.once(claim["scope"], "later", bool, weight=2, **self.options)
+    def overtake(self, key: str = "later") -> None:
+        """End the first leadership of the shared request without its result, and let another run of its scope succeed."""
+        (session,), claim = self.pool.sessions.values(), self.sent("resign")[0]["finished"][0]
+        with contextlib.closing(Nodes(route(self.options), PATIENCE)) as nodes:
+            nodes.post(f"{session.path}/resign", {"givenUp": [{name: claim[name] for name in ("scope", "fenceToken")}]})
+        leadership.once(claim["scope"], key, bool, weight=2, **self.options)
 
+    def test_a_refused_result_fails_alone(self) -> None:
         async def overtaken(send: Send) -> Json:
-            await wait_in_loop(background(overtake).done)
+            await wait_in_loop(background(self.overtake).done)
             return await send()
 
         self.instead["resign"] = overtaken
         self.assertCountEqual(self.run_jobs(3), [leadership.NotRecorded, RAN, RAN])
         self.assertEqual((self.instead, self.results(3)), ({}, ["succeeded"] * 3))
+
+    def test_a_result_that_was_recorded_beside_a_refused_one_counts_after_a_later_success(self) -> None:
+        def succeed_later() -> None:
+            leadership.once(self.sent("resign")[0]["finished"][1]["scope"], "later", bool, weight=2, **self.options)
+
+        async def overtaken(send: Send) -> Json:
+            await wait_in_loop(background(lambda: self.overtake("k")).done)  # that key has run twice, which its caller must learn
+            try:
+                return await send()
+            finally:
+                await wait_in_loop(background(succeed_later).done)
+
+        self.instead["resign"] = overtaken
+        self.assertCountEqual(self.run_jobs(3), [leadership.NotRecorded, RAN, RAN])
 
     def test_a_job_that_is_cancelled_while_its_result_is_pending_leaves_alone(self) -> None:
         held, resume = self.hold("resign")

@@ -138,8 +138,25 @@ class Claim:
                 await until(give_up, _clock.now() + _RETRY_AFTER)
             except Refused as refusal:
                 if not slot or not (refusal.code in SESSION_IS_OVER or (slot.scope and slot.shared.state.session.ended)):
-                    return str(refusal)
+                    may_be_recorded = result["succeeded"] and refusal.code == "not-leader"
+                    return "" if may_be_recorded and await self._was_recorded(give_up) else str(refusal)
         return self.link.limit or "no node answered in time"
+
+    async def _was_recorded(self, give_up: Condition) -> bool:
+        """Ask the history whether an earlier request has recorded the success, as a shared one does even if it is refused.
+
+        The registry confirms a repeated result only until a later run of the scope has succeeded.
+        """
+        call = self._call
+        while call.key and call.permit and not give_up():
+            try:
+                answer = await self.link.get("/control/jobs", give_up, scope=call.scope, linearizable="true")
+                return any(call.key.has_succeeded_in(job, call.permit.get("attempts", 0)) for job in answer["jobs"])
+            except Unavailable:
+                await until(give_up, _clock.now() + _RETRY_AFTER)
+            except Refused:
+                break
+        return False
 
     async def _vacate(self, slot: Slot, outcome: Json | None, give_up: Condition) -> None:
         """Withdraw first, so that the session is not elected again."""

@@ -38,6 +38,11 @@ class Key:
             raise self.error_of(answer["verdict"])
         self.fields["since"], self.forgotten = answer.get("revision", 0), answer.get("forgottenKeys", 0)
 
+    def has_succeeded_in(self, job: Json, attempt: int) -> bool:
+        """Report whether a job's history shows that the key has succeeded in this attempt, and not in a later one."""
+        entries = [e for e in job["keys"] if e["key"] == self.name and bool(e["schedule"]) == bool(self.period_start)]
+        return {(entry["state"], entry["attempts"]) for entry in entries} == {("succeeded", attempt)}
+
     def error_of(self, verdict: str) -> Exception:
         not_run = f"{self.name} of {self._scope} was not run"
         return {
