@@ -101,6 +101,8 @@ func readingCommands() []call {
 		command("mesh leaders status", "--scope shard/"+firstSet+"/*"),
 		command("mesh leaders status", "--vacant").in(nodesMode).of("sets"),
 		command("mesh leaders explain", "--scope "+firstShard),
+		command("mesh leaders explain", "--set "+firstSet+" --key alice"),
+		command("mesh leaders owner", "--set "+firstSet+" --key alice"),
 		command("mesh leaders audit", ""),
 		command("mesh leaders audit", "--scope "+firstJob).of("trail"),
 		command("mesh leaders audit", "--verify").of("trail"),

@@ -12,7 +12,7 @@ var flagsOfField = map[string]string{
 	"labels": "label", "memberId": "member-id member", "endpoints": "grpc-url", "requestId": "request-id", "correlationId": "correlation-id",
 	"toMember": "to", "toProcess": "to", "coordinatorScope": "coordinator", "maxRunTime": "max-run-time", "overdueAfter": "overdue-after",
 	"scopes[0].zones": "zones", "node.peerAddress": "peer", "node.httpAddress": "http", "node.grpcAddress": "grpc",
-	"by.peerAddress": "peer", "by.httpAddress": "http", "by.grpcAddress": "grpc", "by.name": "by",
+	"by.peerAddress": "peer", "by.httpAddress": "http", "by.grpcAddress": "grpc", "by.name": "by", "name": "set",
 }
 
 // withFlagNames rewrites each line of an error that begins with a refused field, so that it names the flag that was typed.

@@ -72,7 +72,7 @@ request, and waits for them to finish. It may also move scopes that an operator 
 	example: "  omnirelay mesh leaders rebalance --dry-run\n  omnirelay mesh leaders rebalance --rate 30/m --why 'node-4 is new'",
 	roles:   operateRoles, timeout: 10 * time.Minute, until: "the scopes are balanced",
 	flags: "dry-run rate", run: (*asker).rebalance,
-}, explainVerb, auditVerb}
+}, ownerVerb, explainVerb, auditVerb}
 
 // leaders shows who leads what, now or as it changes.
 func (a *asker) leaders(ctx context.Context) error {

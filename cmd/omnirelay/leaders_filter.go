@@ -29,16 +29,19 @@ func (a *asker) filteredScopes(ctx context.Context) (*list, error) {
 	}
 	all := len(answer.Scopes)
 	answer.Scopes = slices.DeleteFunc(answer.Scopes, func(s *controlpb.Scope) bool { return a.vacant && (s.GetLeader() != nil || s.GetIdle()) })
-	l := a.scopeList(answer, func(s *controlpb.Scope) string {
-		if s.GetOpening() {
-			return strings.TrimSuffix("is not open yet, and "+a.scopeState(s), ", and -")
-		}
-		return a.scopeState(s)
-	})
+	l := a.scopeList(answer, a.shardState)
 	if a.vacant {
 		l.foot = fmt.Sprintf("%d of %s vacant", len(l.rows), plural(all, "scope"))
 	}
 	return l, nil
+}
+
+// shardState is like [printer.scopeState], but also marks a shard that is not open.
+func (p *printer) shardState(s *controlpb.Scope) string {
+	if s.GetOpening() {
+		return strings.TrimSuffix("is not open yet, and "+p.scopeState(s), ", and -")
+	}
+	return p.scopeState(s)
 }
 
 // printMatchingLeaders prints the tokens of the scopes that match the pattern in --scope.
