@@ -59,10 +59,14 @@ func withCluster(run func() int) (code int, err error) {
 		CLUSTER run kubectl taint node node-4 aside:NoSchedule
 		CLUSTER image example.com/leaderd:1 make image IMAGE=example.com/leaderd:1
 		CLUSTER image example.com/orders:1 make example-image IMAGE=example.com/orders:1
+		CLUSTER image example.com/mirror:1 make controller-image IMAGE=example.com/mirror:1
 		for n in 1 2 3 4; do CLUSTER on $n ctr --namespace k8s.io images tag example.com/leaderd:1 example.com/leaderd:2; done`, "CLUSTER", `"$0"`), cluster)
 	prepare.Dir = root
 	if out, err := prepare.CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("cannot prepare the images: %w: %s", err, out)
+	}
+	if err := buildElector(); err != nil {
+		return 0, err
 	}
 	fmt.Printf("the cluster and its images took %v\n", time.Since(began).Round(time.Second))
 	return run(), nil

@@ -77,16 +77,8 @@ func (o *operator) checkPermissions() {
 	}
 }
 
-// killWorker kills a worker's container, whose witness must report that.
 func (tr *traffic) killWorker() {
-	var pod, machine, container string
-	found := tr.run(shop + `get pods --selector app=orders -o 'jsonpath={range .items[0]}{.metadata.name} {.spec.nodeName} {.status.containerStatuses[0].containerID}'`)
-	if _, err := fmt.Sscanf(found, "%s node-%s containerd://%s", &pod, &machine, &container); err != nil {
-		tr.Fatalf("%s: %v", found, err)
-	}
-	tr.run(fmt.Sprintf("'%s' on %s ctr --namespace k8s.io tasks kill --signal KILL %s", cluster, machine, container))
-	tr.await(omnirelay + "mesh leaders audit --limit 1000 | grep '" + pod + " .*process-exited'")
-	tr.run(shop + "wait --for jsonpath=.status.containerStatuses[0].restartCount=1 --timeout 2m pod/" + pod)
+	tr.killContainer("shop", tr.run(shop+"get pods --selector app=orders -o 'jsonpath={.items[0].metadata.name}'"))
 }
 
 // drainAll drains each machine as soon as the budgets allow it. The ledger moves afterwards, so that its failures are counted

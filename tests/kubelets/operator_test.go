@@ -28,6 +28,9 @@ const (
 	// aside are the flags that put a release on the fourth machine.
 	aside = ` --set 'nodeSelector.kubernetes\.io/hostname=node-4,tolerations[0].key=aside,tolerations[0].operator=Exists,resources.requests.cpu=10m'`
 
+	// asideSpec is the same for the spec of a pod.
+	asideSpec = `{"spec": {"nodeSelector": {"kubernetes.io/hostname": "node-4"}, "tolerations": [{"key": "aside", "operator": "Exists"}]}}`
+
 	// refreshFiles makes the kubelet update the pods' volumes now, instead of within 90 s.
 	refreshFiles = "kubectl annotate pods --field-selector status.phase=Running --overwrite refreshed=$(date +%s%N)"
 )
@@ -198,4 +201,28 @@ func (o *operator) checkMember() {
 func (o *operator) wantVoters(want string) {
 	o.Helper()
 	o.await(`voters=$(` + omnirelay + `mesh nodes list | awk '$2 == "voter" {print $1}' | sort | xargs); echo "$voters"; test "$voters" = '` + want + `'`)
+}
+
+// expiries lists the leaderships that have expired, apart from those whose end a witness has reported.
+func (o *operator) expiries() (lines []string) {
+	for line := range strings.Lines(o.run(omnirelay + "mesh leaders audit --limit 100000 2> audit.errors")) { // a note could split a line
+		if strings.Contains(line, " EXPIRED ") && !strings.Contains(line, "process-exited") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// killContainer kills the container of a pod that leads, whose witness must report that.
+func (o *operator) killContainer(namespace, pod string) {
+	o.Helper()
+	var machine, container string
+	kubectl := "kubectl --namespace " + namespace
+	found := o.run(kubectl + " get pod " + pod + " -o 'jsonpath={.spec.nodeName} {.status.containerStatuses[0].containerID}'")
+	if _, err := fmt.Sscanf(found, "node-%s containerd://%s", &machine, &container); err != nil {
+		o.Fatalf("%s: %v", found, err)
+	}
+	o.run(fmt.Sprintf("'%s' on %s ctr --namespace k8s.io tasks kill --signal KILL %s", cluster, machine, container))
+	o.await(omnirelay + "mesh leaders audit --limit 1000 | grep '" + pod + " .*process-exited'")
+	o.run(kubectl + " wait --for jsonpath=.status.containerStatuses[0].restartCount=1 --timeout 2m pod/" + pod)
 }

@@ -88,16 +88,6 @@ func (tr *traffic) awaitServed() {
 	})
 }
 
-// expiries lists the leaderships that have expired, apart from those whose end a witness has reported.
-func (tr *traffic) expiries() (lines []string) {
-	for line := range strings.Lines(tr.run(omnirelay + "mesh leaders audit --limit 100000 2> audit.errors")) { // a note could split a line
-		if strings.Contains(line, " EXPIRED ") && !strings.Contains(line, "process-exited") {
-			lines = append(lines, line)
-		}
-	}
-	return lines
-}
-
 func (tr *traffic) losses() (count int) {
 	for _, name := range tr.members {
 		count += strings.Count(tr.log(name), "lost\n")

@@ -123,7 +123,9 @@ func (h *host) vanish(t *testing.T) {
 	t.Helper()
 	h.Forget()
 	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	h.control(t, func(fd int) error { return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll) })
+	h.control(t, func(fd int) error {
+		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
+	})
 }
 
 func (h *host) appear(t *testing.T) {

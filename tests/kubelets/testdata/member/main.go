@@ -1,5 +1,5 @@
 // Command member leads the scope in its argument, like member.py and member.mjs. Without one, it sends orders to the example
-// application, and prints a line for each.
+// application, and prints a line for each. Two of three orders go through the application's Service.
 package main
 
 import (
@@ -37,12 +37,17 @@ func sendOrders(c *client.Client) error {
 		return err
 	}
 	customer := func(r *http.Request) string { return r.URL.Path }
-	routed := &http.Client{Transport: orders.Transport(customer, nil), Timeout: 10 * time.Second}
+	transports := []http.RoundTripper{
+		&http.Transport{},                        // stays with a pod, as an ingress does
+		&http.Transport{DisableKeepAlives: true}, // lets the Service choose a pod each time
+		orders.Transport(customer, nil),          // ignores the URL's host, and calls the owner
+	}
 	for n := 0; ; n++ {
 		time.Sleep(50 * time.Millisecond)
 		go func() {
-			if err := order(routed, n%1000); err != nil {
-				fmt.Printf("failed %q\n", err)
+			way := n % len(transports)
+			if err := order(&http.Client{Transport: transports[way], Timeout: 10 * time.Second}, n%1000); err != nil {
+				fmt.Printf("failed on transport %d: %q\n", way, err)
 				return
 			}
 			fmt.Println("served")
@@ -50,8 +55,8 @@ func sendOrders(c *client.Client) error {
 	}
 }
 
-func order(routed *http.Client, customer int) error {
-	answer, err := routed.Post(fmt.Sprint("http://owner/customer-", customer), "", nil)
+func order(web *http.Client, customer int) error {
+	answer, err := web.Post(fmt.Sprint("http://orders.shop.svc.cluster.local:8080/customer-", customer), "", nil)
 	if err != nil {
 		return err
 	}

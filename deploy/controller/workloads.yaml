@@ -1,0 +1,2 @@
+workloads:
+  - {namespace: mirror, serviceAccount: mirror, scopes: [controller/mirror, "shard/mirror/*"], configMap: leadership}
