@@ -67,11 +67,13 @@ build: ## Build leaderd, omnirelay and simrun into bin/
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
 	ci/build-simrun $(PLANT)
 
-.PHONY: image example-image
+.PHONY: image example-image controller-image
 image: ## Build the container image IMAGE with Docker, Podman or Buildah; ENGINE chooses one
 	deploy/build-image leaderd '$(IMAGE)'
 example-image: ## The same for the application in deploy/example
 	deploy/build-image example '$(IMAGE)'
+controller-image: ## The same for the example controller in deploy/controller
+	deploy/build-image controller '$(IMAGE)'
 
 .PHONY: run
 run: ## Build leaderd and omnirelay, and run a three-node cluster on this machine; Ctrl-C stops it
@@ -124,6 +126,12 @@ test-image: ## Build the container image with both of Docker's builders, and run
 .PHONY: test-kubelets
 test-kubelets: ## Install the chart and the example under real kubelets, and maintain them under traffic; as root, after ci/setup
 	go test $(TEST_FLAGS) -tags kubelets -v -parallel 4 -timeout 25m ./tests/kubelets
+
+.PHONY: test-controller
+test-controller: ## Test the module for controller-runtime, in virtual time and against kube-apiserver; after ci/setup
+	go -C adapters/controller test $(TEST_FLAGS) -race -cpu 1 -timeout 20m ./...
+	ci/tools etcd
+	go -C tests/kubernetes test $(TEST_FLAGS) -tags setup -v -timeout 30m -run '^TestController' .
 
 .PHONY: compat
 compat: ## Check that programs and stored data of earlier releases still work; after ci/setup

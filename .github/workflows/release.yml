@@ -41,3 +41,7 @@ jobs:
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." dist/*
         env:
           GH_TOKEN: ${{ github.token }}
+      # Go finds the versions of a nested module by tags with its directory.
+      - run: gh api "repos/$GITHUB_REPOSITORY/git/refs" -f "ref=refs/tags/adapters/controller/$GITHUB_REF_NAME" -f "sha=$(git rev-parse HEAD)"
+        env:
+          GH_TOKEN: ${{ github.token }}
