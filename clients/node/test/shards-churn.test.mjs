@@ -25,7 +25,8 @@ class Ledger {
     const state = this.#shards[shard], activity = { name, what, lease }
     const fault = text => this.violations.push(`${what} of ${name} for shard ${shard} under fence ${lease.fence} began ${text}`)
     for (const other of state.running) {
-      const mayOverlap = other.name === name ? what === 'a call' && other.what === what : !lease.held() || !other.lease.held()
+      const wasTold = lease.signal.aborted || other.lease.signal.aborted // for a call, that means that the lease was lost
+      const mayOverlap = other.name === name ? what === 'a call' && other.what === what : wasTold
       if (!mayOverlap) fault(`during ${other.what} of ${other.name}`)
     }
     if (what === 'a call' && lease.fence < state.fence) fault(`after fence ${state.fence}`)
