@@ -110,7 +110,7 @@ func goTestsOf(t *testing.T, steps ...string) (runs []goTest) {
 		}
 		for command := range strings.Lines(strings.ReplaceAll(commands, "\\\n", " ")) {
 			program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
-			if regexp.MustCompile(`^(set -o pipefail; )?(\w+=\S* )*go test `).MatchString(command) || slices.Contains(testScripts, program) {
+			if regexp.MustCompile(`^(set -o pipefail; )?(\w+=\S* )*go (-C \S+ )?test `).MatchString(command) || slices.Contains(testScripts, program) {
 				for _, run := range record(t, command) {
 					run.step = step
 					runs = append(runs, run)
