@@ -47,6 +47,12 @@ func (s staged) resignsAfterALapse() {
 	s.judgeTrail([]*controlpb.AuditRecord{{Kind: "STEPPED_DOWN", Scope: "s", FenceToken: 1}})
 }
 
+func (s staged) ownsWithTwoCounts() {
+	set, valid := &recount{history: s.history}, func() bool { return true }
+	set.gain(&ownership{s.a, 1, 2, valid})
+	set.gain(&ownership{s.b, 3, 4, valid})
+}
+
 // costs judges an episode that began after a had started.
 func (s staged) costs(e episode, c cost) {
 	e.span = span{time.Second, 10 * time.Second}
@@ -391,6 +397,7 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"a try every few seconds":    {ruleRarely, func(s staged) { s.judgeTries(20, 1) }},
 		"shards that keep moving":    {ruleMoves, func(s staged) { s.judgeElections(episode{affected: 16, elections: 33}) }},
 		"summary without a vacancy":  {ruleSummary, func(s staged) { s.judgeSummary(nil, []*controlpb.Scope{{Id: shardScope(0)}}) }},
+		"a key in two shards":        {ruleOneOwner, staged.ownsWithTwoCounts},
 		"missing route":              {ruleTables, func(s staged) { s.routes(nil, &route.Leader{FenceToken: 1}) }},
 		"route to a former leader":   {ruleTables, func(s staged) { s.routes(&route.Leader{FenceToken: 1}, nil) }},
 		"route to a wrong address":   {ruleTables, func(s staged) { s.routes(&route.Leader{FenceToken: 1, Address: "b:80"}, &route.Leader{FenceToken: 1}) }},

@@ -81,6 +81,9 @@ var worlds = []struct {
 	// Processes hold several locks, run jobs, and lead services and shards, and all their functions may ignore a request to stop for
 	// minutes. Required: successors wait, unless the user has set a limit, and status reports the wait.
 	{"stubborn", 3, 12, drawStubborn, (*world).playStubborn},
+	// An operator keeps extending a set, and workers with old and new counts start, pause and die. Required: no key has two owners,
+	// and the latest count gets all shards once the other workers have stopped.
+	{"counts", 3, 12, drawCounts, (*world).playCounts},
 }
 
 // TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
