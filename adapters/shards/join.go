@@ -2,9 +2,11 @@ package shards
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
@@ -86,7 +88,7 @@ func (s *Set) join(ctx context.Context, a *admission, session core.SessionID) er
 		switch code := core.Code(client.Reason(err)); {
 		case code == core.CodeSessionEnded, code == core.CodeNotFound:
 			return nil // the client opens another
-		case errors.Is(err, client.ErrUnsupported): // a node of 1.0 records no counts, so only the declared shards can be checked
+		case status.Code(err) == codes.Unimplemented: // a node of 1.0 records no counts, so only the declared shards can be checked
 			if err := s.check(ctx); err != nil {
 				return err
 			}
