@@ -21,20 +21,24 @@ func newOrder[M comparable](items []M, id func(M) string, earlier *order[M]) *or
 	if earlier == nil {
 		earlier = &order[M]{}
 	}
-	var added []int32
+	type entry struct {
+		id string // read once, because the items are scattered in memory
+		at int32
+	}
+	var added []entry
 	stays := make([]bool, len(earlier.items))
 	for i, item := range items {
 		if i < len(stays) && (item == earlier.items[i] || id(item) == id(earlier.items[i])) {
 			stays[i] = true
 		} else {
-			added = append(added, int32(i))
+			added = append(added, entry{id(item), int32(i)})
 		}
 	}
 	if len(added) == 0 && len(items) == len(earlier.items) { // as for most pages of a list
 		o.positions = earlier.positions
 		return o
 	}
-	slices.SortFunc(added, func(a, b int32) int { return strings.Compare(id(items[a]), id(items[b])) })
+	slices.SortFunc(added, func(a, b entry) int { return strings.Compare(a.id, b.id) })
 
 	o.positions = make([]int32, 0, len(items))
 	left := earlier.positions
@@ -46,9 +50,9 @@ func newOrder[M comparable](items []M, id func(M) string, earlier *order[M]) *or
 		}
 		left = left[n:]
 	}
-	for _, at := range added {
-		keep(earlier.countUpTo(left, id(items[at])))
-		o.positions = append(o.positions, at)
+	for _, e := range added {
+		keep(earlier.countUpTo(left, e.id))
+		o.positions = append(o.positions, e.at)
 	}
 	keep(len(left))
 	return o
