@@ -93,6 +93,9 @@ func Scope(ctx context.Context, node Node, q Question) (*controlpb.ExplainScopeR
 	if rank != nil {
 		e.contest = rank()
 	}
+	if e.status.Led {
+		trail.fence = e.status.Leader.Fence
+	}
 	if e.past, err = trail.read(ctx); err != nil {
 		return nil, err
 	}

@@ -42,13 +42,14 @@ type scopeTrail struct {
 	scope   string
 	untilNs int64  // the first time that is later than the explained one
 	lastSeq uint64 // the newest record that the rest of the explanation reflects
+	fence   uint64 // of the leadership that lasts at lastSeq; 0 if there is none
 
 	pages  int               // searched so far
 	extent auditquery.Extent // as of the latest search
 }
 
 func (t *scopeTrail) read(ctx context.Context) (p scopePast, err error) {
-	back := auditquery.Query{Scope: t.scope, Before: t.lastSeq + 1, SinceNs: math.MinInt64, UntilNs: t.untilNs, Descending: true}
+	back := auditquery.Query{Scope: t.scope, Before: t.lastSeq + 1, SinceNs: math.MinInt64, UntilNs: t.untilNs, LastFence: t.fence, Descending: true}
 	if p.latest, err = t.first(ctx, back, isTurningPoint); err != nil {
 		return p, err
 	}

@@ -53,6 +53,9 @@ type Query struct {
 	RunResults []string
 	// Wanted, unless nil, is a further condition. No index helps with it.
 	Wanted func(*core.Record) bool
+	// LastFence, unless 0, promises that every matching record was written before any higher fencing token was issued.
+	// A search without an index can then skip the later records.
+	LastFence uint64
 	// Descending searches from the newest record to the oldest.
 	Descending bool
 	// Limit is the maximum number of records, at least 1.

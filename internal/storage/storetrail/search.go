@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/storage/auditquery"
 )
 
@@ -14,12 +15,18 @@ const (
 	searchFor = time.Second
 )
 
+// probeRecords is how many records one step of a bisection reads.
+const probeRecords = 32
+
 // span is a range of at most segmentRecords sequence numbers. It includes both ends.
 type span struct{ first, last uint64 }
 
 // Search is part of [auditquery.Source].
 func (t *Trail) Search(ctx context.Context, q auditquery.Query) (page auditquery.Page, _ error) {
 	if err := t.awaitStart(ctx); err != nil {
+		return page, err
+	}
+	if err := t.skipLater(ctx, &q); err != nil {
 		return page, err
 	}
 	t.mu.Lock()
@@ -51,6 +58,29 @@ func (t *Trail) Search(ctx context.Context, q auditquery.Query) (page auditquery
 	}
 	page.StoppedAt = 0
 	return page, nil
+}
+
+// skipLater bisects the records that are not indexed yet, and ends q before an election with a fencing token above q.LastFence.
+// A probe that finds no such election proves nothing, and only leaves more to read.
+func (t *Trail) skipLater(ctx context.Context, q *auditquery.Query) error {
+	// Only an election counts, because the report of a split brain can name a forged token.
+	isLater := func(r *core.Record) bool { return core.EventKind(r.Kind) == core.EventElected && r.Fence > q.LastFence }
+	t.mu.Lock()
+	low, high := max(t.index.indexedTo, q.After), min(t.index.published, q.Before)
+	t.mu.Unlock()
+	for q.LastFence != 0 && high > low && high-low > segmentRecords {
+		middle := low + (high-low)/2
+		reply, err := t.read(ctx, middle, probeRecords)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(reply.Records, isLater); i >= 0 {
+			q.Before, high = min(q.Before, reply.Records[i].Seq), middle
+		} else {
+			low = middle
+		}
+	}
+	return nil
 }
 
 // plan returns the first n spans that q has to read, in the order of the search.

@@ -50,7 +50,8 @@ func (m *memory) must(c *store.Call) *store.Reply {
 	return r
 }
 
-// publish adds records in cells of 100. Record n is from second n, and only record 7 is about the scope "quiet".
+// publish adds records in cells of 100. Record n is from second n, and only record 7 is about the scope "quiet". Every tenth record
+// is an election with its number as the fencing token, and the one before it reports a forged token.
 func (m *memory) publish(first, last uint64) {
 	m.tb.Helper()
 	for first <= last {
@@ -59,6 +60,12 @@ func (m *memory) publish(first, last uint64) {
 			r := &core.Record{
 				Seq: first, Scope: fmt.Sprint("s", first%5), MemberId: fmt.Sprint("m", first/1500), CorrelationId: fmt.Sprint("c", first),
 				WallNs: int64(first) * 1e9, PrevHash: fmt.Append(nil, m.chain, first-1), Hash: fmt.Append(nil, m.chain, first),
+			}
+			switch first % 10 {
+			case 0:
+				r.Kind, r.Fence = uint32(core.EventElected), first
+			case 9:
+				r.Kind, r.Fence = uint32(core.EventSplitBrain), math.MaxUint64
 			}
 			if first == 7 {
 				r.Scope = "quiet"
@@ -186,6 +193,16 @@ func TestLongTrail(t *testing.T) {
 	}
 	if got := m.searchAll(unindexed, q); !slices.Equal(got, []uint64{7}) {
 		t.Errorf("found %v without an index", got)
+	}
+
+	// An old election is found by bisection.
+	for _, fence := range []uint64{10, 1020, 50_500, 77_770, 101_000} {
+		q := everything()
+		q.LastFence, q.Descending, q.Limit, m.reads = fence, true, 1, 0
+		q.Wanted = func(r *core.Record) bool { return r.Fence == fence }
+		if page, err := unindexed.Search(t.Context(), q); err != nil || len(page.Records) != 1 || m.reads > 10 {
+			t.Errorf("found %d elections with token %d in %d reads: %v", len(page.Records), fence, m.reads, err)
+		}
 	}
 }
 
