@@ -34,7 +34,7 @@ func (g *Machine) admitKey(scope string, period *logpb.Period) (*logpb.Job, *cor
 		return nil, jobsFull()
 	}
 	if job := g.Jobs.Get(scope); job != nil {
-		return tables.ShallowClone(job), nil
+		return tables.CloneJob(job), nil
 	}
 	return &logpb.Job{Scope: scope, Horizon: g.State.JobHorizon}, nil
 }

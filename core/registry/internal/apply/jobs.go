@@ -136,7 +136,7 @@ func (g *Machine) interruptRun(sc *scope) {
 }
 
 func (g *Machine) endRun(job *logpb.Job, result logpb.Run_Result, failure string) {
-	job, run := tables.ShallowClone(job), tables.ShallowClone(job.LastRun)
+	job, run := tables.CloneJob(job), tables.CloneRun(job.LastRun)
 	run.Result, run.Error, run.DurationNs = result, failure, max(0, g.Entry.WallNs-run.StartedNs)
 	job.LastRun = run
 	if result == logpb.Run_RESULT_SUCCEEDED {

@@ -176,3 +176,19 @@ func ResultName(r logpb.Run_Result) string {
 	}
 	return core.RunInterrupted
 }
+
+// CloneJob is a faster [ShallowClone] for jobs, because every run calls it.
+func CloneJob(j *logpb.Job) *logpb.Job {
+	return &logpb.Job{
+		Scope: j.Scope, PeriodNs: j.PeriodNs, LastRun: j.LastRun, EarlierSuccess: j.EarlierSuccess, Completed: j.Completed, Keys: j.Keys,
+		Horizon: j.Horizon, Forgotten: j.Forgotten, OverdueAfterNs: j.OverdueAfterNs, ThinnedAt: j.ThinnedAt, EarlierRun: j.EarlierRun, EarlierKey: j.EarlierKey,
+	}
+}
+
+// CloneRun is a faster [ShallowClone] for runs, because every run calls it.
+func CloneRun(r *logpb.Run) *logpb.Run {
+	return &logpb.Run{
+		Key: r.Key, MemberId: r.MemberId, Fence: r.Fence, Result: r.Result, StartedNs: r.StartedNs, DurationNs: r.DurationNs,
+		Error: r.Error, Period: r.Period, MaxRunNs: r.MaxRunNs, Process: r.Process, Attempt: r.Attempt, Unstarted: r.Unstarted,
+	}
+}

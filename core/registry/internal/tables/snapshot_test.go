@@ -22,6 +22,11 @@ func TestCloneSessionCopiesEveryField(t *testing.T) {
 	copiesEveryField(t, &logpb.Session{}, CloneSession)
 }
 
+func TestCloneJobAndCloneRunCopyEveryField(t *testing.T) {
+	copiesEveryField(t, &logpb.Job{}, CloneJob)
+	copiesEveryField(t, &logpb.Run{}, CloneRun)
+}
+
 func copiesEveryField[M proto.Message](t *testing.T, s M, clone func(M) M) {
 	t.Helper()
 	m := s.ProtoReflect()
