@@ -105,3 +105,20 @@ func TestAnIdleScopeIsNoBreach(t *testing.T) {
 		})
 	}
 }
+
+func TestAnotherVacancyHidesNoScopeThatIsWantedAgain(t *testing.T) {
+	for _, other := range []string{"read", "retire other", "open c; stand 2 scope=other"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, MaxElectionWindow: 5 * time.Second})
+			w.observe = m.Observe
+			go m.WatchWindow(t.Context(), 100*time.Millisecond, w.Changed)
+			w.say("activate", "declare other", "open a", "stand 1 scope=job declare=1", "close 1")
+			time.Sleep(time.Minute)
+			wantLines(t, scrape(t, m), "mesh_leadership_sla_breaches_total 1")
+			w.say(append(strings.Split(other, "; "), "declare job")...)
+			time.Sleep(time.Minute)
+			wantLines(t, scrape(t, m), "mesh_leadership_sla_breaches_total 2")
+		})
+	}
+}

@@ -56,6 +56,7 @@ type history struct {
 	scopes    map[string]*past
 	vacancies []vacancy          // oldest first; some are over
 	idle      map[string]vacancy // vacancies that were found to be idle, and so are not timed
+	wanted    map[string]bool    // some vacant scopes that are not idle; while there are no others, no idle scope needs a look
 	complete  bool               // scopes holds all vacancies that there were after so many installs of snapshots
 	installs  uint64
 	delayed   []vacancy // older than the window, but not than the window and their delay

@@ -50,12 +50,19 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	}
 }
 
+// maxWanted bounds history.wanted, which is checked at every tick.
+const maxWanted = 64
+
 // wake starts to time the vacancies of scopes that were idle and are wanted again. No record reports that.
 func (h *history) wake(g *registry.Registry) {
-	if _, _, vacant := g.Count(); vacant == g.IdleScopes() {
+	wallNs := time.Now().UnixNano()
+	maps.DeleteFunc(h.wanted, func(scope string, _ bool) bool {
+		now, declared := g.Scope(scope)
+		return !declared || now.Led || g.IdleAt(scope, wallNs)
+	})
+	if _, _, vacant := g.Count(); vacant == g.IdleScopes()+len(h.wanted) {
 		return
 	}
-	wallNs := time.Now().UnixNano()
 	for scope, v := range h.idle {
 		if !g.IdleAt(scope, wallNs) {
 			delete(h.idle, scope)
@@ -71,7 +78,7 @@ func (h *history) wake(g *registry.Registry) {
 // because a scope may be wanted again by then.
 func (h *history) setIdleAside(g *registry.Registry) {
 	if h.idle == nil {
-		h.idle = map[string]vacancy{}
+		h.idle, h.wanted = map[string]vacancy{}, map[string]bool{}
 	}
 	wallNs, noneIdle := time.Now().UnixNano(), g.IdleScopes() == 0
 	setAside := func(v vacancy) bool {
@@ -84,6 +91,8 @@ func (h *history) setIdleAside(g *registry.Registry) {
 		idle := g.IdleAt(v.scope, wallNs)
 		if idle {
 			h.idle[v.scope] = v
+		} else if len(h.wanted) < maxWanted {
+			h.wanted[v.scope] = true
 		}
 		return idle
 	}
