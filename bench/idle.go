@@ -37,6 +37,7 @@ func idle(b *bench) {
 	d, own := &idleBench{bench: b}, b.systems[0]
 	c := b.keep(own.crowded).(*oursCluster)
 	d.startOurs(c, own.name, "..", value(os.Executable()), own.omnirelay)
+	d.startPinger(c, value(os.Executable()))
 	if b.baseline != "" {
 		path, version, err := programOf(b.baseline, "version")
 		must(err)

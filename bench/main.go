@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/network/transport"
 )
 
 // row is something that is measured: a few lines of the table.
@@ -61,6 +63,9 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == holderCommand {
 		holdUntilKilled(os.Args[2])
 		return
+	}
+	if len(os.Args) == 7 && os.Args[1] == pingerCommand {
+		pingUntilKilled(os.Args[2], os.Args[3], transport.Files{CA: os.Args[4], Cert: os.Args[5], Key: os.Args[6]})
 	}
 	if len(os.Args) == 3 && os.Args[1] == lockHolderCommand {
 		holdLockUntilKilled(os.Args[2])
