@@ -31,12 +31,16 @@ func commandNames(testing.TB) (names []string) {
 	return names
 }
 
-// command runs a command in this process. Its variant is also its first arguments.
+// command runs a command. Its variant is also its first arguments. In direct mode it gets a process of its own, because cobra's
+// table of completions would keep the registry of every command in memory.
 func command(name, variant string, more ...func(*world) string) call {
 	return call{name: name, variant: variant, prepare: func(w *world) func() error {
 		args := slices.Concat(strings.Fields(name), w.flags, []string{"--timeout", "2m"}, strings.Fields(variant))
 		for _, f := range more {
 			args = append(args, strings.Fields(f(w))...)
+		}
+		if w.mode == directMode {
+			return func() error { return executeApart(w.Context(), args) }
 		}
 		root := omnirelay.NewCommand()
 		return func() error { return execute(w.Context(), root, args, io.Discard) }
@@ -48,6 +52,16 @@ func execute(ctx context.Context, root *cobra.Command, args []string, out io.Wri
 	root.SetOut(out)
 	root.SetErr(io.Discard)
 	return root.ExecuteContext(ctx)
+}
+
+func executeApart(ctx context.Context, args []string) error {
+	var messages bytes.Buffer
+	cmd := exec.CommandContext(ctx, "omnirelay", args...)
+	cmd.Stderr = &messages
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(messages.Bytes()))
+	}
+	return nil
 }
 
 // interrupter ends a command at its first output.
@@ -66,12 +80,7 @@ func commandCalls() []call {
 		}},
 		{name: "run", variant: "--once", prepare: func(w *world) func() error { // in a process of its own, because it starts helpers
 			args := slices.Concat([]string{"run", "--scope", w.spareScope(), "--once", "first", "--member-id", callerMember, "--no-witness", "--timeout", "2m"}, w.flags, []string{"--", "true"})
-			return func() error {
-				if out, err := exec.CommandContext(w.Context(), "omnirelay", args...).CombinedOutput(); err != nil {
-					return fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
-				}
-				return nil
-			}
+			return func() error { return executeApart(w.Context(), args) }
 		}},
 	})
 	for _, group := range []struct{ why, names string }{
