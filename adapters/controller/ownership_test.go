@@ -102,7 +102,7 @@ func TestAHandoverWaitsForAReconcileWithoutLimit(t *testing.T) {
 		w.api.put("ConfigMap", "n/y", "1")
 		pass(3 * time.Minute)
 		if ctx.Err() != nil || len(w.callsOf(b, "n/x")) > 0 || len(w.callsOf(a, "n/y")) > 0 {
-			t.Errorf("during the handover, the context is %v and the calls are %v", ctx.Err(), w.calls)
+			t.Errorf("during the handover, the context is %v and the calls are %v", ctx.Err(), w.allCalls())
 		}
 		close(release)
 		w.firstCall(b, "n/x")
@@ -118,7 +118,7 @@ func TestAShutdownLetsAReconcileFinishAndThenCancelsIt(t *testing.T) {
 		ctx := w.firstCall(a, "n/x").ctx
 		a.stop()
 		if pass(4 * time.Second); ctx.Err() != nil || len(w.callsOf(b, "n/x")) > 0 {
-			t.Errorf("after 4 s, the context is %v and the calls are %v", ctx.Err(), w.calls)
+			t.Errorf("after 4 s, the context is %v and the calls are %v", ctx.Err(), w.allCalls())
 		}
 		must(t, <-leading)
 		<-a.ended
@@ -185,7 +185,7 @@ func TestASuccessorRepeatsRetriesAndDeletionsButRespectsPredicates(t *testing.T)
 			t.Errorf("the deleted object has the value %q", c.value)
 		}
 		if pass(time.Minute); len(w.callsOf(b, "n/ignored"))+len(w.callsOf(b, "n/long-gone")) > 0 {
-			t.Errorf("the successor has reconciled too much: %v", w.calls)
+			t.Errorf("the successor has reconciled too much: %v", w.allCalls())
 		}
 	})
 }
@@ -202,7 +202,7 @@ func TestTheKeyKeepsANamespaceTogether(t *testing.T) {
 		}
 		pass(time.Second)
 		owners, shares := map[string]string{}, map[string]int{}
-		for _, c := range w.calls {
+		for _, c := range w.allCalls() {
 			namespace, _, _ := strings.Cut(c.name, "/")
 			if other := owners[namespace]; other != "" && other != c.by {
 				t.Errorf("both replicas reconcile %s", namespace)
@@ -210,7 +210,7 @@ func TestTheKeyKeepsANamespaceTogether(t *testing.T) {
 			owners[namespace] = c.by
 			shares[c.by]++
 		}
-		if len(w.calls) != 64 || len(shares) != 2 {
+		if len(w.allCalls()) != 64 || len(shares) != 2 {
 			t.Errorf("the replicas have reconciled %v objects, want 64 between both", shares)
 		}
 	})

@@ -156,10 +156,14 @@ func (r *replica) running() bool {
 	}
 }
 
-func (w *world) callsOf(r *replica, name string) []call {
+func (w *world) allCalls() []call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(w.calls), func(c call) bool { return c.by != r.name || c.name != name })
+	return slices.Clone(w.calls)
+}
+
+func (w *world) callsOf(r *replica, name string) []call {
+	return slices.DeleteFunc(w.allCalls(), func(c call) bool { return c.by != r.name || c.name != name })
 }
 
 // firstCall waits until a replica reconciles an object.
