@@ -150,7 +150,7 @@ func (l *link) list(kind string, query url.Values, selected func(object) bool) a
 func (l *link) watch(ctx context.Context, next int, selected func(object) bool) io.ReadCloser {
 	out, in := io.Pipe()
 	go func() {
-		defer in.Close()
+		defer func() { _ = in.Close() }()
 		for {
 			events, changed := l.server.history()
 			var due <-chan time.Time

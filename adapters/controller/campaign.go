@@ -95,7 +95,7 @@ func (m *replica) ownShards(ctx context.Context) error {
 		return ran, err
 	})
 	if ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // the campaign was asked to end
 	}
 	return err
 }
