@@ -66,7 +66,7 @@ func checkJoin(r *controlpb.JoinShardsRequest, summary *controlpb.ShardSummary) 
 func (s *Server) recordCount(ctx context.Context, r *controlpb.JoinShardsRequest, summary *controlpb.ShardSummary) (recorded bool, err error) {
 	name, count := r.GetName(), int(r.GetCount())
 	if !s.hasJoined(r) {
-		if shardset.CheckRivals(summary, name, count) != nil {
+		if len(summary.GetWorkers()) > 1 {
 			backoff.Sleep(ctx, declareFor)
 			return false, nil
 		}
