@@ -52,7 +52,7 @@ func (a *asker) shardOfKey(ctx context.Context) (scope, sentence string, err err
 	}
 	count := shardset.Count(answer.GetSummary())
 	if count == 0 {
-		return "", "", fmt.Errorf("there is no set of shards named %s, because %s is not declared; %s lists the shards of all sets",
+		return "", "", fmt.Errorf("cannot map a key to a shard of %s, because no shards from %s on are declared; check the name with %s",
 			set, shardset.Scope(set, 0), a.hint("mesh", "leaders", "status", "--scope", "shard/*"))
 	}
 	scope = shardset.Scope(set, shardset.Of(key, count))
