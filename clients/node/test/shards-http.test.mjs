@@ -136,7 +136,7 @@ export default function () {
   it('runs the worker of the manual', async t => {
     const child = script(printed('docs/build/node.md', 'new Shards')), caller = new Shards('orders', 64)
     t.after(() => child.kill('SIGKILL') && caller.close())
-    const { address, scope, fence } = await until('the owner', () => caller.owner('alice'))
+    const { address, scope, fence } = await until('the owner', () => caller.owner('/alice'))
     const call = () => post(address, 'alice', to(scope, fence))
     const { text } = await until('an answer', () => call().then(answer => answer.status === 200 && answer))
     assert.equal(text, `order ${fence}.1`)
