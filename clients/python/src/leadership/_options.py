@@ -128,10 +128,10 @@ class JobOptions(LeadOptions, total=False):
     overdue_after: float | None
 
 
-def check_names(options: Mapping[str, object], known: type) -> None:
-    """Refuse a misspelled option, as Python does for a named parameter."""
+def check_names(options: Mapping[str, object], known: type, *named: str) -> None:
+    """Refuse a misspelled option, as Python does for a named parameter. The message also lists the caller's named parameters."""
     if unknown := options.keys() - known.__annotations__.keys():
-        raise TypeError(f"unknown option {min(unknown)!r}; use one of {', '.join(sorted(known.__annotations__))}")
+        raise TypeError(f"unknown option {min(unknown)!r}; use one of {', '.join(sorted([*known.__annotations__, *named]))}")
 
 
 def seconds(name: str, value: object, least: float = 0, most: float = math.inf) -> float:

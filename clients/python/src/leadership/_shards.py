@@ -138,7 +138,7 @@ class BaseShards(Generic[L]):
                 campaign.log_losses()
 
     def _worker_options(self, own: Options) -> Options:
-        check_names(own, Options)
+        check_names(own, Options, "gained", "lost", "drain", "linger", "open_timeout")
         for name in sorted(own.keys() & ClusterOptions.__annotations__.keys()):
             if own.get(name) != self._options.get(name):
                 raise TypeError(f"give {name} to Shards and not to run, because owner must ask the same registry")
