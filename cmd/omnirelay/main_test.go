@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 	"github.com/omnirelay/leadership/internal/network/transport"
 	"github.com/omnirelay/leadership/internal/server/api"
 	"github.com/omnirelay/leadership/internal/server/service"
@@ -215,7 +218,7 @@ func freeAddress(tb testing.TB) string {
 	return fmt.Sprint("127.0.0.1:", port)
 }
 
-// nodeCommand changes the node: declare SCOPE..., join MEMBER, leave MEMBER, retire
+// nodeCommand changes the node: declare SCOPE..., join MEMBER, work MEMBER SET COUNT, leave MEMBER, retire
 // SCOPE..., ready [REASON WHY NOT], cut, restart.
 func nodeCommand(ts *testscript.TestScript, _ bool, args []string) {
 	s := ts.Value(siteKey{}).(*site)
@@ -226,6 +229,10 @@ func nodeCommand(ts *testscript.TestScript, _ bool, args []string) {
 		s.node.Retire(args[1:]...)
 	case "join":
 		s.sessions[args[1]] = s.node.Join(args[1])
+	case "work":
+		count, _ := strconv.Atoi(args[3])
+		record := &logpb.Selector{Kind: core.KindShard, Labels: shardset.JoinSelector(args[2], count).GetLabels()}
+		s.node.Apply(&logpb.Command{Kind: &logpb.Command_Stand{Stand: &logpb.Stand{Session: s.sessions[args[1]], Selector: record}}})
 	case "leave":
 		s.node.Leave(s.sessions[args[1]])
 	case "ready":

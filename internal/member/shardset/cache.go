@@ -62,7 +62,7 @@ func (c *Cache) catchUp(state *logpb.State) {
 	}
 	for _, r := range state.History[kept-added:] {
 		if kind := core.EventKind(r.Kind); kind == core.EventScopeDeclared || kind == core.EventScopeRetired {
-			if name, _, ok := split(r.Scope); ok {
+			if name, _, ok := Split(r.Scope); ok {
 				c.outdated[name] = true
 			}
 		}
@@ -76,7 +76,7 @@ func (c *Cache) catchUp(state *logpb.State) {
 func (c *Cache) rebuild(scopes []*logpb.Scope) {
 	members := map[string][]int32{} // as indexes, because a cold start repeats this for every declaration
 	for i, scope := range scopes {
-		if name, _, ok := split(scope.Spec.Id); ok && (c.sets == nil || c.outdated[name]) {
+		if name, _, ok := Split(scope.Spec.Id); ok && (c.sets == nil || c.outdated[name]) {
 			members[name] = append(members[name], int32(i))
 		}
 	}

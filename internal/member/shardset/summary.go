@@ -49,8 +49,8 @@ func Labels(count int, unlabelled bool) map[string]string {
 	return map[string]string{LabelCount: strconv.Itoa(count)}
 }
 
-// split returns the set of a scope and the last segment of its id, or false if the scope is not a shard.
-func split(scope string) (name, shard string, ok bool) {
+// Split returns the set of a scope and the last segment of its id, or false if the scope is not a shard.
+func Split(scope string) (name, shard string, ok bool) {
 	rest, ok := strings.CutPrefix(scope, core.KindShard+"/")
 	if !ok {
 		return "", "", false
@@ -67,7 +67,7 @@ type declared struct {
 
 // Number returns the shard that a scope id names, or false if the id does not end in four digits.
 func Number(scope string) (int, bool) {
-	_, shard, _ := split(scope)
+	_, shard, _ := Split(scope)
 	n, err := strconv.ParseUint(shard, 10, 16)
 	return int(n), err == nil && len(shard) == digits
 }
@@ -161,7 +161,7 @@ func Missing(s *controlpb.ShardSummary, count int) (missing []int) {
 // CheckLabel returns an error if a scope states another count, because a key would then have two owners.
 func CheckLabel(scope, label string, count int) error {
 	if stated := StatedCount(scope, label); stated != 0 && stated != count {
-		return fmt.Errorf("shards: %s is one of %d shards, not of %d; use that count or another name, or retire all of them first", scope, stated, count)
+		return fmt.Errorf("shards: %s is one of %d shards, not of %d; use that count, or first stop all workers of the set and retire its shards", scope, stated, count)
 	}
 	return nil
 }

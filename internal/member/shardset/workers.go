@@ -59,7 +59,7 @@ func Count(s *controlpb.ShardSummary) int {
 func CheckRivals(s *controlpb.ShardSummary, name string, count int) error {
 	for _, w := range s.GetWorkers() {
 		if int(w.GetCount()) != count {
-			return fmt.Errorf("shards: process %s of member %s serves %s with %d shards, not %d; use that count or another name, or stop all its workers first",
+			return fmt.Errorf("shards: process %s of member %s serves %s with %d shards, not %d; use that count, or first stop all workers of the set",
 				w.GetProcess(), w.GetMemberId(), name, w.GetCount(), count)
 		}
 	}

@@ -39,7 +39,7 @@ export class Layout {
   conflictWith(shard: number, { shards: label = '' }: Record<string, string>): Refused | undefined {
     const stated = /^[1-9]\d*$/.test(label) ? Number(label) : 0
     if (stated === this.count || stated <= shard || stated > maxShards) return undefined
-    const remedy = 'use that count or another name, or retire all of them first'
+    const remedy = 'use that count, or first stop all workers of the set and retire its shards'
     return new Refused('conflict', `${this.scope(shard)} is one of ${stated} shards, not of ${this.count}; ${remedy}`, 'count')
   }
 }

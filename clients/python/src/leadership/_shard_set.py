@@ -45,7 +45,7 @@ class ShardSet:
         """Return the refusal for a shard that was declared with another count."""
         if not (stated := labels.get("shards", "")).isdecimal() or int(stated) == self.count:
             return None
-        remedy = "use that count or another name, or retire all of them first"
+        remedy = "use that count, or first stop all workers of the set and retire its shards"
         return Refused("conflict", f"{scope} is one of {stated} shards, not of {self.count}; {remedy}", "count")
 
     def check(self, nodes: Nodes) -> None:
