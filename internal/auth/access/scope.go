@@ -22,6 +22,9 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 		}
 	}
 	reason := "no single grant of this member covers all of these scopes at that priority"
+	if sel.GetKind() == core.KindShard && sel.GetNamespace() != "" {
+		reason += "; add " + clip(core.KindShard+"/"+sel.GetNamespace()+"/*") + " to its scopes in access.grants"
+	}
 	if id := sel.GetId(); id != "" {
 		reason = fmt.Sprintf("no grant of this member covers it; use another member's cluster file (MEMBER.json), or "+
 			"add %s to its scopes in access.grants", orSiblings(id))
