@@ -13,14 +13,6 @@ spec:
     - {name: grpc, port: 7412, appProtocol: tcp}
     - {name: peer, port: 7413, appProtocol: tcp}
 ---
-# For clients that know only one address, such as Kubernetes' electors.
-apiVersion: v1
-kind: Service
-metadata: {name: leaderd-ready, labels: {app: leaderd-ready}}
-spec:
-  selector: {app: leaderd}
-  ports: [{name: http, port: 7411, appProtocol: tcp}]
----
 # The list of nodes, and each pod's node id. If a pod loses its volume, give it a new node id here.
 apiVersion: v1
 kind: ConfigMap
@@ -94,3 +86,11 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+# For clients that know only one address, such as Kubernetes' electors.
+apiVersion: v1
+kind: Service
+metadata: {name: leaderd-ready, labels: {app: leaderd-ready}}
+spec:
+  selector: {app: leaderd}
+  ports: [{name: http, port: 7411, appProtocol: tcp}]
