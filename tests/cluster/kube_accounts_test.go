@@ -118,8 +118,8 @@ func TestSidecarsAreToldToPassTLSThrough(t *testing.T) {
 		manifest, text string
 		want           int
 	}{
-		{contents(t, "deploy/kubernetes.yaml"), "appProtocol: tcp}", 3}, {plain, "appProtocol: tcp}", 3},
-		{plain, "linkerd", 0}, {meshed, `"config.linkerd.io/opaque-ports":"7411,7412,7413"`, 2},
+		{contents(t, "deploy/kubernetes.yaml"), "appProtocol: tcp}", 4}, {plain, "appProtocol: tcp}", 4},
+		{plain, "linkerd", 0}, {meshed, `"config.linkerd.io/opaque-ports":"7411,7412,7413"`, 3},
 		{plain, "http3", 0}, {meshed, "http3: false", 3},
 	} {
 		if got := strings.Count(c.manifest, c.text); got != c.want {
