@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -87,9 +88,11 @@ func (f *fleet) replaceDuringCalls(set *shards.Set, workers []shardWorker) {
 	ctx, stop := context.WithCancel(f.t.Context())
 	routed, answers := set.Transport(func(r *http.Request) string { return r.URL.Path }, nil), map[string]int{}
 	var calls sync.WaitGroup
+	var returned atomic.Int64
 	calls.Go(func() {
 		for n := 0; n < len(f.keys) || ctx.Err() == nil; n++ {
 			status, text, err := post(routed, "orders", f.keys[n%len(f.keys)], http.Header{})
+			returned.Add(1)
 			if answers[text]++; status != http.StatusOK {
 				f.t.Errorf("call %d has failed: %d %s: %v", n, status, text, err)
 				return
@@ -102,9 +105,18 @@ func (f *fleet) replaceDuringCalls(set *shards.Set, workers []shardWorker) {
 		workers[i] = f.start(old.language, "16")
 		f.awaitDivided(set, append([]shardWorker{old}, workers...)...)
 		old.Signal(syscall.SIGTERM)
+		old.awaitText("drained\n")
+		f.awaitDivided(set, workers...)
+		earlier := returned.Load() // the call that is under way may still have the old route
+		harness.Await(f.t, within, "the end of a call", func() error {
+			if returned.Load() == earlier && !f.t.Failed() {
+				return fmt.Errorf("call %d has not returned", earlier)
+			}
+			return nil
+		})
+		must(f.t, old.input.Close())
 		old.awaitExit(0)
 	}
-	f.awaitDivided(set, workers...)
 	stop()
 	if calls.Wait(); len(answers) != len(shardLanguages) {
 		f.t.Errorf("the answers came from %v, want all of %v", answers, shardLanguages)

@@ -35,7 +35,7 @@ type worker struct {
 	t       *testing.T
 	id      string
 	output  string
-	input   io.Writer
+	input   io.WriteCloser
 	proxies []*faultproxy.Proxy // one for each node
 }
 

@@ -1,11 +1,13 @@
 // Command shards COUNT KEYS is a worker of the set orders, with the path as the key. It answers with its language, and drains on
-// SIGTERM. KEYS is a JSON list, and /owned returns those of its keys that the worker owns.
+// SIGTERM. It then answers late callers with 421, until its input is closed.
+// KEYS is a JSON list, and /owned returns those of its keys that the worker owns.
 package main
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log"
 	"net"
 	"net/http"
@@ -40,7 +42,8 @@ func main() {
 	go func() { check(http.Serve(listener, nil)) }()
 	fmt.Printf("listening on %s;\n", listener.Addr())
 	check(orders.RunAndDrain(ctx, 20*time.Second, shards.Callbacks{}))
-	time.Sleep(time.Second) // late callers get 421
+	fmt.Println("drained")
+	must(io.Copy(io.Discard, os.Stdin))
 }
 
 func connect(ctx context.Context, o client.Options) (*client.Client, error) {

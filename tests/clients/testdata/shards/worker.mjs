@@ -19,7 +19,8 @@ console.log(`listening on ${address};`)
 if (orders) {
   process.once('SIGTERM', () => stop.abort())
   await orders.run({ address, signal: stop.signal })
-  setTimeout(() => server.close(), 1000) // late callers get 421
+  console.log('drained')
+  process.stdin.once('end', () => server.close()).resume()
 } else {
   await recipe.serve(address)
 }

@@ -5,7 +5,6 @@ import signal
 import socketserver
 import sys
 import threading
-import time
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 import leadership
@@ -40,6 +39,7 @@ print(f"listening on {address};", flush=True)
 if orders:
     signal.signal(signal.SIGTERM, lambda *_: stop.set())
     orders.run(address=address, stop=stop)
-    time.sleep(1)  # late callers get 421
+    print("drained", flush=True)
+    sys.stdin.read()
 else:
     recipe.serve(address)
