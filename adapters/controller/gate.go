@@ -2,7 +2,9 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -11,6 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 )
+
+// inTest lets a suite with envtest call the controller's own SetupWithManager without a cluster.
+var inTest = testing.Testing()
 
 // Complete replaces b.Complete(r), for a builder of mgr. The controller then runs in every replica, and calls r only for the
 // requests that the replica owns. Its event sources must deliver each event to every replica, as informers do.
@@ -24,7 +29,7 @@ import (
 //
 // The metrics of controller-runtime count a request for another replica as a successful reconcile.
 //
-// If mgr does not come from [NewManager], as in a test, Complete is the same as b.Complete(r).
+// mgr must come from [NewManager]. Under go test, Complete also accepts any other manager, and is then the same as b.Complete(r).
 func Complete(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) error {
 	_, err := Build(mgr, b, r)
 	return err
@@ -33,6 +38,9 @@ func Complete(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) e
 // Build is like [Complete], and returns the controller.
 func Build(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) (controller.Controller, error) {
 	m, ok := mgr.(*replica)
+	if !ok && !inTest {
+		return nil, errors.New("controller: this manager takes no part in the election; create it with this package's NewManager, and pass it unwrapped")
+	}
 	if !ok || r == nil {
 		return b.Build(r)
 	}

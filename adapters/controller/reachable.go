@@ -36,7 +36,7 @@ func (m *replica) whileReachable(ctx context.Context, campaign func(context.Cont
 			for eventually(reachable, probe, resignAfter) {
 			}
 			if reachable.Err() == nil {
-				m.log.Error(errUnreachable, "releasing all scopes until it answers again", "after", resignAfter)
+				m.log.Error(errUnreachable, "releasing all scopes until it answers again; a pause of this process looks the same", "after", resignAfter)
 			}
 			suspend(fmt.Errorf("%w at %s", errUnreachable, server.Redacted()))
 		}()

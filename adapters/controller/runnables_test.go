@@ -188,7 +188,7 @@ func TestAControllerCanBeWrappedAfterTheStart(t *testing.T) {
 	})
 }
 
-func TestCompleteWorksWithAPlainManager(t *testing.T) {
+func TestCompleteWorksWithAPlainManagerInATest(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := &link{server: &apiServer{changed: make(chan struct{})}}
 		l.server.put("ConfigMap", "n/x", "1")
