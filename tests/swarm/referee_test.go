@@ -162,15 +162,23 @@ func (r *referee) lookAtLeader(scope string, h *scopeHistory, s *snapshot) {
 	}
 }
 
-// retryAt returns by when a shard is due again, if its latest load failed elsewhere before p became able to take it. Otherwise it is 0.
+// retryAt returns when a shard whose latest load has failed is due again. It is 0 if p should get the shard at once, because p was
+// able to take it then, and had not failed to load it.
 func (r *referee) retryAt(scope string, p *proc, able time.Duration) time.Duration {
-	const longestWait = 4 * time.Second
-	if all := r.tenures[scope]; len(all) > 0 {
-		if t := all[len(all)-1]; t.by != p && t.stage == opening && t.cause == nil && t.to < able {
-			return min(t.to+longestWait, r.freeAt(t.by, scope)+slack)
-		}
+	const firstWait, longestWait = 250 * time.Millisecond, 4 * time.Second
+	all := r.tenures[scope]
+	first := len(all)
+	for first > 0 && all[first-1].stage == opening {
+		first--
 	}
-	return 0
+	if first == len(all) {
+		return 0
+	}
+	last, tried := all[len(all)-1], slices.ContainsFunc(all[first:], func(t *tenure) bool { return t.by == p && t.cause == nil })
+	if last.cause != nil || last.to == forever || last.to >= able && !tried {
+		return 0
+	}
+	return last.to + min(firstWait<<min(len(all)-first-1, 10), longestWait)
 }
 
 // yieldedToShutdown reports whether a transfer was dropped after a failed Prepare, in the entry in which the leader's shutdown made
