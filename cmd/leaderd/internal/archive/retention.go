@@ -5,6 +5,21 @@ import (
 	"slices"
 )
 
+// maxSeries limits a place, because nothing prunes an earlier series. Nodes that do not share their directory begin one
+// whenever another node has taken the previous backup.
+const maxSeries = 50
+
+// countSeries counts the series that have a verified backup.
+func countSeries(entries []*entry) int {
+	verified := map[string]bool{}
+	for _, e := range entries {
+		if e.receipt != nil {
+			verified[e.series] = true
+		}
+	}
+	return len(verified)
+}
+
 // lineage is what a registry knows of its own backups.
 type lineage struct {
 	jumpedTo uint64

@@ -45,7 +45,11 @@ func (r *run) take(ctx context.Context) (report string, err error) {
 	var e *entry
 	var written auditchain.Summary
 	err = r.read(ctx, func(s source) (err error) {
-		e, written, err = r.store(ctx, s, s.predecessor(entries))
+		previous := s.predecessor(entries)
+		if previous == nil && countSeries(entries) >= maxSeries {
+			return fmt.Errorf("the place has %d series, and this would begin another; let all nodes share the place, and delete old series", maxSeries)
+		}
+		e, written, err = r.store(ctx, s, previous)
 		return err
 	})
 	if err != nil {

@@ -83,6 +83,22 @@ func TestRetriesAfterRefusedDeletionsStoreNothingMore(t *testing.T) {
 	}
 }
 
+func TestNodesThatDoNotShareThePlaceDoNotFillIt(t *testing.T) {
+	a, b, c := &memory{files: map[string][]byte{}}, &memory{files: map[string][]byte{}}, &cluster{}
+	for range maxSeries {
+		succeed(t, a, c, 1, 1)
+		succeed(t, b, c, 1, 1)
+	}
+	succeed(t, b, c, 1, 1) // it continues its last series
+	c.begin(c.current.StartedNs+1, false)
+	_, err := newRun(a, *c, 1, time.Now(), false).take(t.Context())
+	if wantError(t, err, "let all nodes share the place"); len(a.backups()) != maxSeries || core.RunError(err.Error()) != err.Error() {
+		t.Errorf("the place holds %d backups, and the registry keeps %q", len(a.backups()), core.RunError(err.Error()))
+	}
+	delete(a.files, a.backups()[0])
+	succeed(t, a, c, 1, 1)
+}
+
 // The numbers pass 9, where an order by name would prune the newest.
 func TestADirectoryIsPrunedAndListed(t *testing.T) {
 	dir := t.TempDir()
