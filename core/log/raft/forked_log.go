@@ -76,7 +76,7 @@ func diverged(format string, args ...any) error {
 func (l *Log) requestJump(registrar core.NodeID, term uint64) {
 	r := l.env
 	if !slices.Contains(l.confState.GetVoters(), uint64(registrar)) { // this log's numbers mean nothing there
-		l.fail(diverged("this node's data directory holds the log of a different registry than the one that %s leads; start this node with an empty data directory", l.env.NodeName(registrar)))
+		l.fail(diverged("this node's data directory holds the log of a different registry than the one that %s leads; replace this node. %s", r.NodeName(registrar), l.replaceBy()))
 		return
 	}
 	above := r.Registry.HighestGiven()
