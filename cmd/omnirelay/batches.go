@@ -23,12 +23,13 @@ type batches[T any, R proto.Message] struct {
 }
 
 // run sends the requests in order. If one fails after others have succeeded, the error says how far it came.
+// It also says that the cause concerns only that request, because a refusal can read "nothing was assigned".
 func (b batches[T, R]) run(a *asker) error {
 	defer a.progress.Done()
 	for sent := 0; sent < len(b.items); {
 		r, n := b.next(a, b.items[sent:])
 		if err := b.send(r); err != nil && sent > 0 {
-			return fmt.Errorf("stopped after %d of %s %s; %s: %w",
+			return fmt.Errorf("stopped after %d of %s %s; %s; the next request failed: %w",
 				sent, plural(len(b.items), "scope"), b.done, cmp.Or(b.remedy, "it is safe to repeat the command"), err)
 		} else if err != nil {
 			return err

@@ -62,7 +62,8 @@ func TestAFailedBatchSaysHowFarTheListCame(t *testing.T) {
 		}
 		return nil
 	})
-	if !errors.Is(err, errTimedOut) || calls != 3 || !strings.Contains(err.Error(), "after 2048 of 5000 scopes were sent; it is safe to repeat") {
+	want := "stopped after 2048 of 5000 scopes were sent; it is safe to repeat the command; the next request failed: " + errTimedOut.Error()
+	if !errors.Is(err, errTimedOut) || calls != 3 || err.Error() != want {
 		t.Errorf("%d calls: %v", calls, err)
 	}
 }
