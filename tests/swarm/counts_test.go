@@ -61,6 +61,7 @@ func (w *world) playCounts(r *rand.Rand) {
 		w.declareByHand(r, count)
 		start(upTo(r, w.ttl/8), count)
 	}
+	time.Sleep(w.ttl) // until the last workers have started
 	w.disturbing.Wait()
 	for _, p := range w.live(func(p *proc) bool { return p.member == workerID }) {
 		p.stop()
