@@ -68,6 +68,7 @@ var regressions = []struct {
 	{LogCAS, "default", 55400574, "no time was allowed to see a write that landed after its registrar had crashed"},
 	{LogCAS, "default", 55401183, "a term on a superseded server was compared with the terms after a fence jump"},
 	{LogCAS, "default", 394128491, "a suspicion that a lost keepalive caused was blamed on a pause of all replicas"},
+	{LogCAS, "default", 997886, "a plan moved a named shard and the whole surplus, which interrupted a load within the worker's share"},
 	{LogCAS, "default", 63, "a take that was overtaken by the retirement of its scope was expected to find the job's history"},
 
 	{LogDirect, "default", 53200380, "an evicted leader waited for other copies' turns until its session ended"},

@@ -332,6 +332,18 @@ func TestAWorkerForOneShardMakesNoOtherLoadSurplus(t *testing.T) {
 	}
 }
 
+func TestALoadThatMayMoveByItsNameCountsAsSurplus(t *testing.T) {
+	s := registrytest.WithShards(t, 24)
+	s.Workers("a", "")
+	s.Pass(5 * time.Second)
+	s.OK("opened 2 " + registrytest.ShardID(0) + " 2")
+	s.Workers("b", "")
+	s.OK(fmt.Sprint("stand ", s.Do("open w process=c").Session, " scope=", registrytest.ShardID(1)))
+	if got := len(s.Reg.SurplusLoads(25)); got != 10 {
+		t.Errorf("%d loads are surplus, although one of the 11 beyond the share may move anyway", got)
+	}
+}
+
 // Workers restart, and open their shards at random times, so that most plans have moves that must wait.
 func TestNoMoveStartsThatMakesSharesLessEven(t *testing.T) {
 	for seed := range uint64(6) {
