@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -40,14 +41,23 @@ func Parse(text []byte, clip func(string) string) (*strict.Node, *strict.Problem
 // with text that was copied from a web page or a chat.
 var pasted = regexp.MustCompile("(?m)^(?:(```)|[^#\"'\n]*?([\\p{Cf}\u00A0\u2000-\u200A\u202F\u3000]))")
 
-// invisibleEnd matches an invisible character at either end of a value. YAML does not take it for white space.
-var invisibleEnd = regexp.MustCompile(`^[\p{Cf}\p{Zs}]|[\p{Cf}\p{Zs}]$`)
+// invisibleEnd returns an invisible character at either end of a value, or "". YAML does not take it for white space.
+func invisibleEnd(value string) string {
+	first, _ := utf8.DecodeRuneInString(value)
+	last, _ := utf8.DecodeLastRuneInString(value)
+	for _, r := range []rune{first, last} {
+		if unicode.In(r, unicode.Cf, unicode.Zs) {
+			return string(r)
+		}
+	}
+	return ""
+}
 
 // invisibleInValue finds a value without quotes that is not what it seems. A key of that kind is reported as unknown.
 func invisibleInValue(n *yaml.Node) *strict.Problem {
 	for i, child := range n.Content {
 		isKey := n.Kind == yaml.MappingNode && i%2 == 0
-		if found := invisibleEnd.FindString(child.Value); found != "" && child.Style == 0 && !isKey {
+		if found := invisibleEnd(child.Value); found != "" && child.Style == 0 && !isKey {
 			return &strict.Problem{Line: child.Line, What: fmt.Sprintf("a value starts or ends with the invisible character %+q", found),
 				Want: "remove it, or put the value in quotes to keep it"}
 		}
