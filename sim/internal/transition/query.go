@@ -195,6 +195,9 @@ func (s *Step) CheckLeaseWatch(g *registry.Registry) {
 	seen := map[string]uint64{}
 	for _, c := range changes {
 		seen[c.Scope] = c.After.GetVersion()
+		if l := c.After; l.GetElector() && l.GetHolder() != nil && l.Fence != c.Before.GetFence() {
+			q.answer("LeaseTaker", g.LeaseTaker(l.Fence), l.Holder.Identity)
+		}
 	}
 	for _, sc := range slices.Concat(b.Scopes, a.Scopes) {
 		id := sc.Spec.Id
