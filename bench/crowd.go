@@ -69,7 +69,7 @@ func (b *bench) admitCrowd(s *system, n int) {
 	each(n, 2, func(i int) { passes[i] = c.pass(fmt.Sprint("crowd-", i), crowdTTL) })
 	b.fitOpenFiles(passes)
 	bystanders.look()
-	all, members := &leaders{stands: make([]*standing, n)}, make([]member, n)
+	all, members := &leaders{bench: b, ttl: crowdTTL, stands: make([]*standing, n)}, make([]member, n)
 	serverCPU, memberCPU, began := useOf(c.servers()).cpu, cpuSeconds(os.Getpid()), time.Now()
 	each(n, n, func(i int) {
 		members[i] = b.adopt(passes[i].join())

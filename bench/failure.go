@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,8 @@ func value[T any](v T, err error) T {
 func recoverFailure(err *error) {
 	if p := recover(); p != nil {
 		f, ok := p.(failure)
-		if !ok {
-			panic(p)
+		if !ok { // a bug in one row must not cost the results of the others
+			f.err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 		*err = f.err
 	}
