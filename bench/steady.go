@@ -34,7 +34,7 @@ func steady(b *bench) {
 			for i := range n {
 				next("a leader", stands.acts[i])
 			}
-			lead[name] = &leaders{stands: []*standing{stands}}
+			lead[name] = &leaders{bench: b, stands: []*standing{stands}}
 			leaving = append(leaving, func() { m.close(); c.retire(scopesOf(prefix, n)) })
 		}
 		b.look(clusters, lead, "steady", figure{By: "scopes of one member", At: float64(n)})
