@@ -47,7 +47,7 @@ func (j *jobCall) judge(ctx context.Context, objection string) error {
 // hasSucceeded reports whether the history shows that this attempt has completed the key. A request that is refused for one result
 // still records the others. The member then repeats each, which the registry confirms only until a later run of its scope succeeds.
 func (j *jobCall) hasSucceeded(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, max(pollFor, j.jobs.ttl()))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
 	request := &controlpb.ListJobsRequest{Scope: j.Scope.ID, Linearizable: true}
 	answer, err := controlpb.NewLeadershipJobServiceClient(j.jobs.service).ListJobs(ctx, request)
@@ -69,6 +69,3 @@ func (j *jobCall) recorded(change lease.MemberChange) {
 		j.answer <- change.Reason
 	}
 }
-
-// failsAtLimit reports whether the call would wait for room for a session, and must not. mu is held.
-func (j *jobCall) failsAtLimit() bool { return j.FailAtLimit && j.state == jobCampaigning }

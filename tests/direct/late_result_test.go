@@ -47,7 +47,15 @@ func TestAResultThatWasRecordedBesideARefusedOneCountsAfterALaterSuccess(t *test
 		for n := range 60 {
 			scope, want := client.Scope{ID: fmt.Sprint("job/", n)}, []error{nil, client.ErrNotRecorded}[n%2]
 			calls.Go(func() {
-				_, err := far.Once(f.Context(), scope, "key", func(context.Context, client.Token) error { started <- struct{}{}; <-finish; return nil })
+				ctx, cancel := context.WithCancel(f.Context())
+				defer cancel()
+				_, err := far.Once(ctx, scope, "key", func(context.Context, client.Token) error {
+					started <- struct{}{}
+					if <-finish; n%4 == 0 {
+						time.AfterFunc(time.Millisecond, cancel) // while the result is under way
+					}
+					return nil
+				})
 				if !errors.Is(err, want) {
 					f.Errorf("%s: got %v, want %v", scope.ID, err, want)
 				}
