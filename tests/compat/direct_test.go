@@ -106,9 +106,7 @@ func openDirectRegistry(t *testing.T, r release, server *storeserver.Server) {
 			t.Fatalf("%s, the registry is at protocol %d, want %d", when, got, protocol)
 		}
 	}
-	if r.isThorough() || server.Kind() == storeserver.Postgres {
-		wantStored("after queries", r.protocol)
-	}
+	wantStored("after queries", r.protocol)
 
 	c.directTTL = restoredTTL // The first copy also waits for its own TTL.
 	successor := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "work"))
@@ -118,10 +116,8 @@ func openDirectRegistry(t *testing.T, r release, server *storeserver.Server) {
 	wantStored("after an election", max(r.protocol, oldestServedProtocol))
 	successor.Signal(syscall.SIGTERM)
 	successor.awaitExit()
-	if r.isThorough() {
-		c.directTTL = longTTL
-		c.wantJobsContinue(r, stored.work)
-	}
+	c.directTTL = longTTL
+	c.wantJobsContinue(r, stored.work)
 }
 
 // oldestServedProtocol is the protocol to which a copy raises an older registry.

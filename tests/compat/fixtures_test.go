@@ -136,9 +136,7 @@ func TestBackupRestoresWhole(t *testing.T) {
 		mustRun(t, dir, today.program(t, "leaderd"), append([]string{"restore", backupFile}, c.configFlags()...)...)
 		c.start(today)
 		c.wantWhole(r, stored)
-		if r.isThorough() {
-			c.wantWorkContinues(r, stored)
-		}
+		c.wantWorkContinues(r, stored)
 	})
 }
 

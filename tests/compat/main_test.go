@@ -14,8 +14,8 @@
 //
 // TestFaults uses the same builds to run the clients under faults; see docs/internals/checks.md.
 //
-// With -short, the tests still open every fixture and compare its contents. They continue the stored work of older releases only on
-// Raft directories, and try queries on an older registry, and copies beside each other, only on PostgreSQL.
+// With -short, the tests still open every fixture and compare its contents. They then continue the stored work of a cluster on an
+// external store only for the last release, and share a registry in direct mode only on PostgreSQL.
 package compat_test
 
 import (

@@ -51,9 +51,6 @@ func (r release) hasPlacement() bool { return r.hasJobs() && r.protocol >= 5 }
 // hasRequireFence reports whether the SQL guard had the argument require_fence.
 func (r release) hasRequireFence() bool { return r.hasJobs() && r.protocol >= 6 }
 
-// isThorough reports whether the tests also continue the stored work in each of the release's fixtures, which takes most of their time.
-func (r release) isThorough() bool { return !testing.Short() || r == lastRelease() }
-
 func anyRelease(release) bool { return true }
 
 // eachRelease runs check in parallel for the selected releases.

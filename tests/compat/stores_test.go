@@ -49,7 +49,7 @@ func TestExternalStoresOpenWhole(t *testing.T) {
 				if kind == storeserver.Postgres {
 					wantOrdersGuarded(t, server)
 				}
-				if r.isThorough() {
+				if r == lastRelease() || !testing.Short() {
 					c.wantWorkContinues(r, stored)
 				}
 			})
