@@ -107,6 +107,9 @@ func (r *trial) limit() {
 	for range n + 2 {
 		a := r.newPlayer(l, true)
 		r.await("returned", a.do(order{Scope: "hourly", Key: a.name, Exit: true}))
+		if r.server == nil && l != goSDK {
+			r.pause(1) // a package keeps its session for the next call, so such an exit leaves it until its lease ends
+		}
 	}
 }
 
