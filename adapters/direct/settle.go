@@ -52,9 +52,11 @@ func (c *Copy) NewSettlement(ctx context.Context) *Settlement {
 	longest := s.watch
 	c.host.View(func(g *registry.Registry, _ replica.Status) {
 		longest = max(longest, g.LongestServiceLease())
-		for _, session := range g.Sessions() {
-			r := c.store.renewal(session.ID)
-			s.suspects[session.ID] = suspect{r.Number, wallclock.Now(c.clock).Sub(time.Unix(0, r.WallNs)) > session.TTL}
+		for _, session := range g.State().Sessions {
+			id := core.SessionID(session.Id)
+			r := c.store.renewal(id)
+			heard := time.Unix(0, max(r.WallNs, session.ResponsiveSinceNs)) // a new session may have no renewal yet
+			s.suspects[id] = suspect{r.Number, wallclock.Now(c.clock).Sub(heard) > time.Duration(session.TtlNs)}
 		}
 	})
 	s.ends = time.Now().Add(longest + longest/2 + time.Second)
