@@ -26,8 +26,12 @@ groups:
       # What no node can know.
 
       # Service discovery removes the targets of deleted pods, so a cluster without targets counts as down for a day.
+      # If the nodes return unready, the outage goes on, so the alert lasts until LeadershipNoRegistrar has taken over.
       - alert: LeadershipClusterDown
-        expr: (sum by (job) (up{job=~"(leadership|leaderd).*"}) or 0 * max by (job) (last_over_time(up{job=~"(leadership|leaderd).*"}[1d]))) < 1
+        expr: >-
+          (sum by (job) (up{job=~"(leadership|leaderd).*"}) or 0 * max by (job) (last_over_time(up{job=~"(leadership|leaderd).*"}[1d]))) < 1
+          or max by (job) (mesh_leadership_ready) < 1 and on (job) mesh_leadership_registrar
+          and on (job) ALERTS{code="cluster-down", alertstate="firing"} unless on (job) ALERTS{code="no-registrar", alertstate="firing"}
         for: 15s
         labels: {severity: critical, code: cluster-down}
         annotations:

@@ -237,3 +237,16 @@ func TestTheBoardCountsASplitBrainBeforeTheFirstScrape(t *testing.T) {
 	c.expectValue(tile, 16*time.Minute, 0)
 	runWritten(t, c)
 }
+
+func TestThePageOfALostClusterLastsWhileItsNodesReturnUnready(t *testing.T) {
+	c := writtenCase{Name: "unready", Interval: "15s"}
+	c.add("up", "1x7 0x7 1x23")
+	c.add("_ready", "1x7 stale _x7 0x11 1x11")
+	c.add("_registrar", "1x7 stale _x7 0x11 1x11")
+	for at := 3 * time.Minute; at < 7*time.Minute; at += 15 * time.Second {
+		c.expectValue(`count(count(ALERTS{alertstate="firing", code=~"cluster-down|no-registrar"})) or vector(0)`, at, 1)
+	}
+	c.expect("LeadershipClusterDown", 7*time.Minute-15*time.Second, 0)
+	c.expect("LeadershipNoRegistrar", 8*time.Minute, 0)
+	runWritten(t, c)
+}
