@@ -32,7 +32,9 @@ func (d *drill) judgeRelay() {
 		}
 		since = lasting
 		for _, a := range s.alerts {
-			if a.isRelayed() && !d.hasTrouble(a, d.sights[:i+1]) {
+			// The scrape and status are two reads, so a brief trouble can show in only one of them.
+			lasts := i > 0 && slices.ContainsFunc(d.sights[i-1].alerts, func(b alert) bool { return b.String() == a.String() })
+			if lasts && a.isRelayed() && !d.hasTrouble(a, d.sights[:i+1]) {
 				d.fault(ruleRelayed, s, a.String(), "status reports only %v", s.verdict.Troubles)
 			}
 		}
