@@ -20,6 +20,9 @@ type reporter struct {
 
 // isNews reports whether w adds something to what was told last. A node that names the cause of an outage does so once.
 func (r *reporter) isNews(w, told Waiting) bool {
+	if w.Detail == changingNodes {
+		return false
+	}
 	if w.isOutage() && told.isOutage() {
 		return r.o.Copy == nil && told.Obstacle == Unreachable && w.Obstacle == NoRegistrar
 	}
