@@ -24,8 +24,7 @@ RACED_SEEDS = 0..2
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
 
 # make lint does the vetting.
-TOOLEXEC ?= '$(CURDIR)/ci/toolexec'
-TEST_FLAGS = -count=1 -vet=off -toolexec "$(TOOLEXEC)"
+TEST_FLAGS = -count=1 -vet=off -toolexec "'$(CURDIR)/ci/toolexec'"
 
 # Lists of packages name what they leave out, so that a new directory is tested without a change here.
 PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles .Error}}{{.ImportPath}}{{end}}' ./...))

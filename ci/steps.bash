@@ -133,10 +133,12 @@ run_steps() {
   done
   [ $# -gt 0 ] || set -- "${names[@]}"
   # Without paths in compiled packages, all clones and the release builds share one build cache.
-  GOFLAGS="$(go env GOFLAGS) -trimpath"
-  export GOFLAGS TOOLEXEC="'$PWD/ci/toolexec'"
+  # GOFLAGS also reaches the builds that tests and scripts start.
+  GOFLAGS="$(go env GOFLAGS) -trimpath \"-toolexec='$PWD/ci/toolexec'\""
+  export GOFLAGS
   choose_tmpdir
   work=$(mktemp -d)
+  export LEADERSHIP_TEST_POSTGRES_TEMPLATES=$work
   trap 'rm -rf "$work"' EXIT
   trap interrupt INT TERM
 

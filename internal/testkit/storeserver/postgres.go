@@ -28,13 +28,11 @@ func (s *Server) preparePostgres(ctx context.Context) ([]string, error) {
 	if _, err := os.Stat(s.path("data/PG_VERSION")); err == nil {
 		return args, s.leaveRoot()
 	}
-	binary, err := filepath.EvalSymlinks(s.options.Binary)
 	// A directory that was half made is made again.
-	if err = errors.Join(err, os.RemoveAll(s.path("data")), os.Mkdir(s.path("data"), 0o700), s.leaveRoot()); err != nil {
+	if err := errors.Join(os.RemoveAll(s.path("data")), os.Mkdir(s.path("data"), 0o700), s.leaveRoot()); err != nil {
 		return nil, err
 	}
-	return args, run(s.command(ctx, filepath.Join(filepath.Dir(binary), "initdb"),
-		"--pgdata="+s.path("data"), "--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync"))
+	return args, s.createPostgresData(ctx)
 }
 
 // pingPostgres connects as a client does: until recovery is over, that is refused.

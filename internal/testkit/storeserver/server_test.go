@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 )
 
 func mustStart(t *testing.T, o Options) *Server {
@@ -64,6 +66,30 @@ func TestEveryProcess(t *testing.T) {
 				t.Error("a copy was restored under a running server")
 			}
 		})
+	}
+}
+
+func TestServersFromOneTemplateShareNeitherDataNorIdentity(t *testing.T) {
+	templates := t.TempDir()
+	t.Setenv(templatesEnv, templates)
+	identities := map[int64]bool{}
+	for range 3 {
+		conn, err := pgx.Connect(t.Context(), mustStart(t, Options{Kind: Postgres}).URL())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var identity int64
+		if err := conn.QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&identity); err != nil {
+			t.Fatal(err)
+		}
+		identities[identity] = true
+		if _, err := conn.Exec(t.Context(), "CREATE TABLE once ()"); err != nil {
+			t.Error(err)
+		}
+		_ = conn.Close(t.Context())
+	}
+	if kept, _ := os.ReadDir(templates); len(kept) != 1 || len(identities) != 3 {
+		t.Errorf("three servers left the templates %v, and have the identities %v", kept, identities)
 	}
 }
 
