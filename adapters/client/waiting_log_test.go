@@ -60,6 +60,22 @@ func TestAWaiterStopsLoggingWhileNoNodeHasARegistrar(t *testing.T) {
 	})
 }
 
+func TestAConnectionThatTheWaiterHasClosedIsNoNews(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newRegistry(t, "job").serve()
+		c := newClient(t, "a", []*node{n})
+		conn, err := c.caller.conns.use(n.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.retire()
+		conn.release()
+		if w := c.waits.obstacleThere(t.Context(), conn, "job", false); c.waits.reporter.isNews(w, Waiting{}) {
+			t.Errorf("it would log %q", w)
+		}
+	})
+}
+
 func TestAnOutageOfAClusterIsReportedAgainOnlyWhenANodeNamesItsCause(t *testing.T) {
 	c := reporter{o: &Options{}}
 	var last Waiting
