@@ -50,11 +50,11 @@ func (c *cluster) directContents(s *source) (all contents) {
 	}
 	c.readJSON(s, &listed, "jobs", "list")
 	c.readJSON(s, &listed, "peers", "list")
+	var scopes []string
 	for _, j := range listed.Jobs {
-		var keys struct{ Jobs []object }
-		c.readJSON(s, &keys, "jobs", "keys", "--scope", j.Scope)
-		all.Jobs = append(all.Jobs, withoutProblems(keys.Jobs)...)
+		scopes = append(scopes, j.Scope)
 	}
+	all.Jobs = withoutProblems(c.directKeys(s, scopes))
 	for _, m := range listed.Peers {
 		if m.Cordoned {
 			all.Cordoned = append(all.Cordoned, m.ID)

@@ -34,18 +34,50 @@ func (j job) ended(now time.Time) bool {
 	return seconds > 0 && j.Asked.Unix()/seconds != now.Add(early).Unix()/seconds
 }
 
-// runJob calls a job, whose work fails unless result is "succeed". It reports whether the caller did the work.
+// command returns the arguments of testdata/app that call the job. Its work fails unless result is "succeed".
+func (j job) command(result string) []string {
+	if j.Period > 0 {
+		return []string{"once-per", j.Scope, strconv.Itoa(int(j.Period / time.Second)), result}
+	}
+	return []string{"once", j.Scope, j.Key, result}
+}
+
+// runJob calls a job, and reports whether the caller did the work.
 func (c *cluster) runJob(p caller, j job, result string) (ran bool) {
 	c.t.Helper()
-	args := []string{"once", j.Scope, j.Key, result}
-	if j.Period > 0 {
-		args = []string{"once-per", j.Scope, strconv.Itoa(int(j.Period / time.Second)), result}
-	}
+	args := j.command(result)
 	process := c.startCall(p.command(c, args...))
 	code, said := process.awaitExit(), process.said()
 	ran = slices.Contains(strings.Split(said, "\n"), "ran")
 	if failed := ran && result != "succeed"; (code != 0) != failed {
 		c.t.Fatalf("%s %v exited with code %d:\n%s", p, args, code, said)
+	}
+	return ran
+}
+
+// runJobs calls jobs that succeed, and reports for each whether the caller did the work. The SDK needs only one process for all.
+func (c *cluster) runJobs(p caller, jobs []job) (ran []bool) {
+	c.t.Helper()
+	if p.language != goSDK || len(jobs) == 0 {
+		for _, j := range jobs {
+			ran = append(ran, c.runJob(p, j, "succeed"))
+		}
+		return ran
+	}
+	var args []string
+	for _, j := range jobs {
+		args = append(args, j.command("succeed")...)
+	}
+	process := c.startCall(p.command(c, args...))
+	c.wantCode(0, process)
+	worked := false
+	for _, line := range strings.Split(process.said(), "\n") {
+		if worked = worked || line == "ran"; line == "returned" {
+			ran, worked = append(ran, worked), false
+		}
+	}
+	if len(ran) != len(jobs) {
+		c.t.Fatalf("%s returned from %d of %d jobs:\n%s", p, len(ran), len(jobs), process.said())
 	}
 	return ran
 }
@@ -78,9 +110,9 @@ func (c *cluster) completeJobs(prefix string, callers []caller) (done []job) {
 func (c *cluster) repeated(done []job, callers []caller) (repeats []string) {
 	c.t.Helper()
 	for _, p := range callers {
-		for _, j := range done {
-			if c.runJob(p, j, "succeed") && !j.ended(time.Now()) {
-				repeats = append(repeats, fmt.Sprintf("%s ran %s again", p, j.Scope))
+		for i, ran := range c.runJobs(p, done) {
+			if ran && !done[i].ended(time.Now()) {
+				repeats = append(repeats, fmt.Sprintf("%s ran %s again", p, done[i].Scope))
 			}
 		}
 	}

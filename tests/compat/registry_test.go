@@ -159,6 +159,9 @@ func lostContents(stored, opened contents) string {
 	opened.Scopes = slices.DeleteFunc(slices.Clone(opened.Scopes), collected)
 	opened.Records = opened.Records[:len(opened.Records)-len(later)]
 	opened.LastFence = min(opened.LastFence, stored.LastFence)
+	if reflect.DeepEqual(stored.Records, opened.Records) { // cmp.Diff is far slower
+		stored.Records, opened.Records = nil, nil
+	}
 	return cmp.Diff(stored, opened, cmpopts.EquateEmpty(), cmp.AllowUnexported(contents{}), cmpopts.IgnoreTypes(work{}), ignoreNewFields)
 }
 

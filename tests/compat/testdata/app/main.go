@@ -6,7 +6,7 @@
 //
 //	app run SCOPE
 //	app once SCOPE KEY RESULT
-//	app once-per SCOPE SECONDS RESULT
+//	app once-per SCOPE SECONDS RESULT    further jobs may follow either command
 //	app serve --config FILE    embeds a node, runs one key of the job "embedded/job", and leads "embedded/service"
 package main
 
@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -33,8 +34,8 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	commands := map[string]func(context.Context, []string) error{"run": run, "once": once, "once-per": oncePer, "serve": serve}
-	if err := commands[os.Args[1]](ctx, os.Args[2:]); err != nil {
+	commands := map[string]func(context.Context, []string) error{"run": run, "once": runJobs, "once-per": runJobs, "serve": serve}
+	if err := commands[os.Args[1]](ctx, os.Args[1:]); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -62,33 +63,39 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.Run(ctx, []client.Scope{{ID: args[0]}}, lead), c.Close())
+	return errors.Join(c.Run(ctx, []client.Scope{{ID: args[1]}}, lead), c.Close())
 }
 
-func once(ctx context.Context, args []string) error {
+// runJobs takes one or more commands once and once-per, and prints "returned" after each that succeeds.
+func runJobs(ctx context.Context, args []string) error {
 	c, err := newClient(time.Minute)
 	if err != nil {
 		return err
 	}
-	_, err = c.Once(ctx, client.Scope{ID: args[0]}, args[1], job(args[2]))
+	for command := range slices.Chunk(args, 4) {
+		if err = runJob(ctx, c, command); err != nil {
+			break
+		}
+		fmt.Println("returned")
+	}
 	return errors.Join(err, c.Close())
 }
 
-func oncePer(ctx context.Context, args []string) error {
-	period, err := time.ParseDuration(args[1] + "s")
-	if err != nil {
+func runJob(ctx context.Context, c *client.Client, command []string) error {
+	scope, work := client.Scope{ID: command[1]}, job(command[3])
+	if command[0] == "once" {
+		_, err := c.Once(ctx, scope, command[2], work)
 		return err
 	}
-	c, err := newClient(time.Minute)
-	if err != nil {
-		return err
+	period, err := time.ParseDuration(command[2] + "s")
+	if err == nil {
+		_, err = c.OncePer(ctx, scope, period, work)
 	}
-	_, err = c.OncePer(ctx, client.Scope{ID: args[0]}, period, job(args[2]))
-	return errors.Join(err, c.Close())
+	return err
 }
 
 func serve(ctx context.Context, args []string) error {
-	settings, err := config.Load(args[1], os.Environ())
+	settings, err := config.Load(args[2], os.Environ())
 	if err != nil {
 		return err
 	}
