@@ -93,8 +93,10 @@ func questionsAboutOldRules(t *testing.T, tree fs.FS) (problems []string) {
 		if strings.HasPrefix(path, protocolPackages) {
 			continue
 		}
-		if use := oldRule.FindString(source); use != "" && strings.HasPrefix(path, "core/registry/") { // no other package can name a rule
-			problems = append(problems, fmt.Sprintf("%s uses %s, which every served registry follows: remove the question", path, use))
+		if strings.HasPrefix(path, "core/registry/") { // no other package can name a rule, and the search is slow
+			if use := oldRule.FindString(source); use != "" {
+				problems = append(problems, fmt.Sprintf("%s uses %s, which every served registry follows: remove the question", path, use))
+			}
 		}
 		allowed := false
 		for reader := range versionReaders {
