@@ -61,6 +61,8 @@ elif os.environ.get("CONFORM_TRY"):
             work(held)
     except (leadership.Busy, leadership.GaveUp):
         say("busy")
+    except leadership.LeaseEnded as error:
+        print(error, file=sys.stderr)
     threading.Event().wait()
 elif sys.argv[1:] == ["asyncio"]:
     asyncio.run(aio.run(scope, work_async, **options))

@@ -100,7 +100,8 @@ class EndingsTest(SharingCase):
                     raise Unavailable
             return answer
 
-        with self.assertLogs("leadership") as logs, self.lock("/other") as other, intercepting(lapse):
+        lost = self.assertRaisesRegex(leadership.LeaseEnded, "/other under fencing token .* was lost")
+        with self.assertLogs("leadership") as logs, lost, self.lock("/other") as other, intercepting(lapse):
             (shared,) = other._holder.pool.sessions.values()
             self.assertEqual(leadership.once(self.scope, "k", lambda lease: lease.attempt, attempts=1, **self.options), (True, 1))
             until(lambda: any("lost the lease" in line for line in logs.output), "the lock's warning")

@@ -100,6 +100,19 @@ leadership.once(scope, "k", work, **options)
             program.wait()
         self.assertEqual(leadership.once(self.scope, "k", lambda lease: lease.attempt, ttl=LONG_TTL), (True, 3))
 
+    def test_only_the_parent_can_say_that_a_job_has_finished(self) -> None:
+        source = """
+def work(lease):
+    worker = forked(lambda: lease.sleep() or lease.mark_finished())
+    leadership.end_lease(scope)
+    worker.join()
+    lease.mark_finished()
+print(leadership.once(scope, "k", work, **options))
+"""
+        program = self.python(PRELUDE + source, self.scope)
+        program.expect("call mark_finished in its parent")
+        program.expect("ran=True")
+
     def test_a_worker_that_outlives_its_job_warns(self) -> None:
         source = "leadership.once(scope, 'k', lambda lease: forked(lease.sleep).pid, **options)"
         self.python(PRELUDE + source, self.scope).expect("has ended before its forked child")

@@ -127,6 +127,29 @@ class EndingsTest(JobCase):
         self.assertRaises(leadership.LeaseEnded, self.once, work, stop=self.stop)
         self.assert_failed("told to stop")
 
+    def test_work_that_can_have_seen_only_its_callers_stop_fails(self) -> None:
+        with self.assertRaisesRegex(leadership.LeaseEnded, r"is stopping.*lease\.mark_finished\(\)"):
+            self.once(lambda lease: self.stop.set(), stop=self.stop)
+        self.assert_failed("told to stop")
+        self.stop.clear()
+        self.assertRaises(SystemExit, self.once, lambda lease: sys.exit(self.stop.set()), stop=self.stop)  # type: ignore[func-returns-value]
+        self.assert_failed("SystemExit")
+
+    def test_work_that_has_finished_anyway_succeeds_unless_it_raises(self) -> None:
+        def work(ending: Callable[[], object], lease: leadership.Lease) -> object:
+            self.stop.set()
+            self.assertFalse(lease.held())
+            lease.mark_finished()
+            return ending()
+
+        self.assertRaises(ZeroDivisionError, self.once, functools.partial(work, lambda: 1 / 0), stop=self.stop)
+        self.assert_failed("ZeroDivisionError")
+        self.stop.clear()
+        self.assertEqual(self.once(functools.partial(work, lambda: 42), stop=self.stop), (True, 42))
+        self.stop.clear()
+        self.assertRaises(SystemExit, self.once, functools.partial(work, sys.exit), "exits", stop=self.stop)
+        self.assertEqual([self.once(self.fail, key) for key in ("k", "exits")], [(False, None)] * 2)
+
     def test_giving_up_is_not_the_answer_for_a_completed_key(self) -> None:
         with self.running():
             waiter = background(lambda: self.once(self.fail, stop=self.stop))
@@ -264,6 +287,23 @@ class AsyncioEndingsTest(JobCase):
 
         self.assertRaisesRegex(leadership.LeaseEnded, "max_run_time", self.once, work, max_run_time=0.05)
         self.assert_failed("told to stop")
+
+    def test_work_that_sees_its_callers_stop_before_it_is_cancelled_fails(self) -> None:
+        async def work(lease: object) -> None:
+            self.stop.set()
+
+        self.assertRaisesRegex(leadership.LeaseEnded, "mark_finished", self.once, work, stop=self.stop)
+        self.assert_failed("told to stop")
+
+    def test_work_that_finishes_after_its_cancellation_can_say_so(self) -> None:
+        async def work(lease: aio.Lease) -> int:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Future()
+            lease.mark_finished()
+            return 42
+
+        self.assertEqual(self.once(work, max_run_time=0.05), (True, 42))
+        self.assertEqual(self.last_run()["result"], "succeeded")
 
     def test_a_timeout_of_the_work_is_not_mistaken_for_the_end_of_the_lease(self) -> None:
         self.assertRaises(TimeoutError, self.once, lambda lease: asyncio.wait_for(asyncio.Future(), 0.01))

@@ -95,7 +95,8 @@ class RunTest(ClusterCase):
         self.assertIsNone(leadership.leader(self.scope))
 
     def test_stuck_work_loses_its_scope_after_the_grace_period(self) -> None:
-        with self.assertLogs("leadership", "ERROR"), leadership.lead(self.scope, ttl=LONG_TTL, grace=0.1):
+        lost = self.assertRaisesRegex(leadership.LeaseEnded, "released although its work has not returned")
+        with self.assertLogs("leadership", "ERROR"), lost, leadership.lead(self.scope, ttl=LONG_TTL, grace=0.1):
             second = self.campaign(self.scope, process="second")
             self.await_candidates(2)
             self.transfer("second")

@@ -53,7 +53,7 @@ class LimitsTest(SetCase):
             self.assertRaisesRegex(leadership.Refused, "unsupported: .*upgrade the nodes", call)
 
     def test_a_stalled_upload_does_not_hold_up_a_handover(self) -> None:
-        worker, sent = self.owning("a", linger=0.01, grace=None), list[Any]()
+        worker, sent = self.owning("a", linger=0.01), list[Any]()
 
         async def app(scope: Any, receive: Any, send: Any) -> None:
             worker.stop.set()

@@ -9,12 +9,12 @@ from typing import Any
 from unittest import mock
 
 import leadership
-from leadership import Lease, Misrouted, Refused, Shards
+from leadership import Lease, Misrouted, Refused, Shards, _state
 from leadership._nodes import Nodes
 from leadership._shard_set import ShardSet
 from leadership._store import route
 
-from .shard_support import SetCase
+from .shard_support import SetCase, Worker
 from .support import LONG_TTL, PATIENCE, ROOT, Case, background, until
 
 INTERRUPTED = """
@@ -124,6 +124,59 @@ class WorkerTest(SetCase):
         program.expect("^lost 0 True")
         program.expect("^KeyboardInterrupt")
         self.assertIsNone(leadership.leader(f"shard/{self.name}/0000"))
+
+
+class SlowWorkTest(SetCase):
+    """The 30 s until work counts as stuck are shortened."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.enterContext(mock.patch.object(_state, "STUCK_AFTER", 0.1))
+        self.logs = self.enterContext(self.assertLogs("leadership", "ERROR"))
+        self.finish = threading.Event()
+
+    def hanging(self, callback: str, **options: Any) -> Worker:
+        options[callback] = lambda shard, lease: self.finish.wait(PATIENCE)
+        worker = self.worker("a", **options)
+        self.addCleanup(self.finish.set)
+        return worker
+
+    def assert_reported_and_kept(self, worker: Worker) -> None:
+        until(lambda: "is still running" in str(self.logs.output), "the error")
+        until(lambda: self.statuses()[0].get("handOver"), "the report")
+        self.assertEqual(self.statuses()[0]["leader"]["process"], worker.process)
+
+    def test_a_handover_waits_for_a_slow_call_so_that_lost_can_save(self) -> None:
+        first, second = self.owning("a", linger=0), self.worker("b")
+        self.await_campaign(second)
+        with first.shards.serving("k"):
+            self.transfer(second)
+            self.assert_reported_and_kept(first)
+        until(lambda: second.shards.owns("k"), "the successor")
+        self.assertEqual(first.events[1:], [("lost", 0, True)])
+
+    def test_a_slow_lost_outlasts_the_drain(self) -> None:
+        for drain in 0, 0.01:
+            self.finish.clear()
+            self.logs.output.clear()
+            worker = self.hanging("lost", drain=drain)
+            until(lambda: worker.shards.owns("k"), "the shard")  # noqa: B023
+            worker.stop.set()
+            self.assert_reported_and_kept(worker)
+            self.finish.set()
+            worker.end()
+
+    def test_a_load_that_ignores_its_timeout_is_released(self) -> None:
+        self.hanging("gained", open_timeout=0.05)
+        until(lambda: "released although" in str(self.logs.output), "the release")
+        self.owning("healthy")
+
+    def test_the_timeout_also_releases_a_load_that_was_told_to_stop_before(self) -> None:
+        worker = self.hanging("gained", open_timeout=1)
+        until(lambda: "still running" in worker.shards.why_not_ready(), "the load")
+        worker.stop.set()
+        until(lambda: not leadership.leader(worker.shards.scope(0)), "the release")
+        until(lambda: "released although" in str(self.logs.output), "the error")
 
 
 class CountTest(SetCase):

@@ -65,7 +65,8 @@ class StuckTest(ClusterCase):
     def test_only_the_sessions_of_locks_and_jobs_are_kept_from_rebalancing(self) -> None:
         seen: list[str | None] = []
 
-        def note(_: leadership.Lease) -> None:
+        def note(lease: leadership.Lease) -> None:
+            lease.mark_finished()
             seen.append(self.sessions()[-1]["labels"].get("holds-locks"))
             self.stop.set()
 
@@ -84,7 +85,11 @@ class StuckTest(ClusterCase):
             self.assertEqual(self.candidacies(), [])
 
     def test_a_job_is_reported_and_its_late_success_counts(self) -> None:
-        with self.stuck(lambda: leadership.once(self.scope, "k", self.work, **self.options), self.stop.set):
+        def work(lease: leadership.Lease) -> None:
+            self.work(lease)
+            lease.mark_finished()
+
+        with self.stuck(lambda: leadership.once(self.scope, "k", work, **self.options), self.stop.set):
             self.await_report()
         self.assertEqual(self.last_run()["result"], "succeeded")
 

@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable
 
 from . import _clock
-from ._errors import Busy, GaveUp
+from ._errors import Busy, GaveUp, LeaseEnded
 from ._holder import Holder
 from ._identity import identify
 from ._key import Key
@@ -91,6 +91,18 @@ class Call(Holder):
 
     def _least(self) -> float:
         return self._return_by if self._return_by < math.inf else max(self.deadline + LATE_BY, self._first_answer_by)
+
+    def check_kept(self, tenure: Tenure) -> None:
+        """At the end of a lock's block, raise LeaseEnded if another process may have entered meanwhile."""
+        if self.forked:
+            return
+        with self.monitor.lock:
+            self.state.holds(tenure, self.now())
+        if tenure.loss:
+            raise LeaseEnded(
+                f"the lease of {self.scope} under fencing token {tenure.fence} was lost before the block ended: {tenure.loss}; "
+                "another process may have held the lock meanwhile, so check what the block has changed"
+            )
 
     def leave(self, error: BaseException | None) -> None:
         """Tell the loop that has_left is set, and decide how long the caller waits for the release."""

@@ -17,7 +17,7 @@ class Refused(LeadershipError):
 
 
 class LeaseEnded(LeadershipError):
-    """The work must stop, or has stopped early, because its leadership ended."""
+    """The work must stop, may have stopped early, or has outlasted its lock, because its leadership ended."""
 
 
 class StaleToken(LeadershipError):

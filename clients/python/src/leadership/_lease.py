@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Generic, NamedTuple, TypeVar
 
-from ._errors import LeaseEnded
+from ._errors import LeadershipError, LeaseEnded
 from ._holder import Holder
 from ._job import Job
 from ._mirror import reason_in_child
@@ -59,6 +59,16 @@ class BaseLease:
         if not self.held():
             reason = reason_in_child(self._tenure) if self._holder.forked else self._tenure.reason
             raise LeaseEnded(f"the lease of {self.scope} under fencing token {self.fence} has ended: {reason}")
+
+    def mark_finished(self) -> None:
+        """Say that a job's work is complete, so that a return succeeds even if the work was told to stop.
+
+        An exception is still a failure. Outside a job, the call has no effect.
+        """
+        if isinstance(self._holder, Job):
+            if self._holder.forked:
+                raise LeadershipError(f"a forked child cannot finish the job of {self.scope}; call mark_finished in its parent")
+            self._holder.is_marked_finished = True
 
 
 class Lease(BaseLease):

@@ -41,7 +41,7 @@ class ShardCampaign(Campaign, Generic[L]):
         identity = identify([Scope(kind="shard", namespace=shards.name)], options)
         identity.request["stands"][0]["reportsOpen"] = True
         super().__init__(identity, options)
-        self.state, self._set, self._new_lease = ShardState(self.ttl, timing), shards, new_lease
+        self.state, self._set, self._new_lease = ShardState(self.ttl, self.state.grace, timing), shards, new_lease
         self.openings = Monitor(self.monitor.lock)  # for calls that came early, which must not wake the other waiters
         self.leases: dict[str, L] = {}  # by scope, from gained until lost
         self._steps: collections.deque[Step[L]] = collections.deque()

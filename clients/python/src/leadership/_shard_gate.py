@@ -12,7 +12,7 @@ _EARLY = 1  # seconds for which a call waits for a leadership that has not opene
 
 
 class Admitted(Generic[L]):
-    """A running call. The shard stays here until it is closed, or the grace has passed."""
+    """A running call. The shard stays here until it is closed, unless a grace ends the wait."""
 
     def __init__(self, campaign: ShardCampaign[L], owned: Ownership) -> None:
         """The caller holds the lock."""

@@ -24,7 +24,6 @@ class Timing(NamedTuple):
     drain: float
     linger: float
     open_timeout: float
-    grace: float | None
 
 
 @dataclasses.dataclass(eq=False)
@@ -49,8 +48,8 @@ class _Closing(Tenure):
 
 
 class ShardState(State):
-    def __init__(self, ttl: float, timing: Timing) -> None:
-        super().__init__(ttl, timing.grace)
+    def __init__(self, ttl: float, grace: float | None, timing: Timing) -> None:
+        super().__init__(ttl, grace)
         self._timing = timing
         self.joined: Session | None = None  # the latest session to which a node has bound the count
         self.drain_until = math.inf
@@ -194,11 +193,14 @@ class ShardState(State):
         self._failure = f"gained failed or timed out for {tenure.scope}; see the worker's log"
 
     def _limit_load(self, owned: Tenure, now: float) -> None:
-        if now >= owned.began + self._timing.open_timeout and self.holds(owned, now):
+        if now < (limit := owned.began + self._timing.open_timeout):
+            return
+        if self.holds(owned, now):
             self._note_failure(owned)
             self.messages.append((logging.ERROR, "the work for %s failed: %s", owned.scope, _TIMED_OUT))
             owned.session.failed[owned.scope] = owned.fence
             owned.end(_TIMED_OUT, now)
+        owned.deadline = limit  # it also releases a load that was told to stop for another reason
 
     def _follow_drain(self, now: float) -> None:
         """The grants go with their releases. If the session ended first, the registry would ignore who has prepared."""

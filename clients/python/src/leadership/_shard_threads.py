@@ -53,9 +53,8 @@ class Shards(BaseShards[Lease]):
             owned. Callbacks for one shard never overlap, and each runs in a thread of its own.
         drain: How long the process goes on serving after stop, until successors are ready. With 0, it releases all at once.
         linger: How long running calls may go on in a handover, before lease.held() turns false.
-        open_timeout: How long gained may take before it has failed. By default there is no limit.
-
-        grace is 30 by default, so that one stalled call does not keep a shard down.
+        open_timeout: How long gained may take before it has failed. By default there is no limit. Without a grace, a
+            shard whose gained does not return is released 30 s later.
         """
         for callback in gained, lost:
             if callback is not None:

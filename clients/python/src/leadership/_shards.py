@@ -22,7 +22,7 @@ from ._shard_http import Key
 from ._shard_owners import Owners
 from ._shard_set import ShardSet
 from ._shard_state import Timing
-from ._state import STUCK_AFTER, Tenure
+from ._state import Tenure
 from ._watch import Leader
 
 DRAIN, LINGER = 20, 1  # seconds
@@ -123,7 +123,7 @@ class BaseShards(Generic[L]):
         """Start a worker. After the block, its threads close the session, and campaign.is_closed says when."""
         options = self._worker_options(own)
         limit = math.inf if open_timeout is None else seconds("open_timeout", open_timeout, 0.001)
-        timing = Timing(seconds("drain", drain, 0, 86_400), seconds("linger", linger), limit, options.get("grace", STUCK_AFTER))
+        timing = Timing(seconds("drain", drain, 0, 86_400), seconds("linger", linger), limit)
         campaign = ShardCampaign(self._set, options, timing, new_lease)
         with self._lock():
             if (earlier := self._own_campaign()) and not earlier.has_left:

@@ -22,7 +22,7 @@ def close() -> None:
 
 
 def end_lease(scope: str) -> None:
-    """End this process's lease on scope, so that a test can see its work stop. run then campaigns again."""
+    """Tell this process's work on scope to stop, as a handover does, so that a test can see it. run then campaigns again."""
     ended = [holder.end_lease(scope) for holder in open_holders()]
     if not any(ended):
         raise LeadershipError(f"no work in this process holds a lease on {scope!r:.100}; wait until the work has started")

@@ -126,6 +126,9 @@ def lead(scope: str | Scope, **options: Unpack[LockOptions]) -> Lock:
 
     The block must end soon after lease.held() turns false. With wait=False, raise Busy if another process leads. Raise GaveUp
     if timeout or stop ends the wait, or if wait=False and this process is cordoned or a limit is reached.
+
+    If the lease was lost by the end of the block, raise LeaseEnded, unless the block raises its own exception. A handover that
+    was only requested is no error, and neither is stop.
     """
     refuse_bare_decorator(scope)
     return Lock(scope, options)
@@ -139,9 +142,10 @@ def _leading(scope: str | Scope, options: LockOptions, statements: list[Callable
         call.is_forsaken = lambda: not statements[0]()
     try:
         Contender(call).start()
-        lease = Lease(call, call.monitor.wait(call.poll, call.due))
+        lease = Lease(call, tenure := call.monitor.wait(call.poll, call.due))
         call.has_begun = True
         yield lease
+        call.check_kept(tenure)
     finally:
         call.has_left = True
         _leave(call)
@@ -152,6 +156,9 @@ def once(scope: str | Scope, key: str, work: Callable[[Lease], T], **options: Un
 
     Return (True, result) if the work ran here, and (False, None) if the key has succeeded elsewhere. Everything else raises an
     exception. After a failure, a waiting process runs the work. So it does if this one dies between the work and its record.
+
+    Work that returns after its lease told it to stop, or after stop was set, has failed, and the call raises LeaseEnded. If
+    the work is complete anyway, it must call lease.mark_finished().
     """
     check_function(work, awaited=False)
     return _run_job(Job(scope, key, options), work)

@@ -88,13 +88,14 @@ async def lead(scope: str | Scope, **options: Unpack[LockOptions]) -> AsyncItera
         async with cancelling(call, tenure):
             call.has_begun = True
             yield Lease(call, tenure)
+        call.check_kept(tenure)
     finally:
         call.has_left = True
         await _leave(call)
 
 
 async def once(scope: str | Scope, key: str, work: Callable[[Lease], Awaitable[T]], **options: Unpack[JobOptions]) -> Outcome[T]:
-    """Like leadership.once. Work that is cancelled has failed, even if it catches the cancellation."""
+    """Like leadership.once. Work that is cancelled has failed, unless it catches that and calls lease.mark_finished()."""
     check_function(work, awaited=True)
     return await _run_job(Job(scope, key, options), work)
 
