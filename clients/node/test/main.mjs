@@ -8,7 +8,7 @@ import { direct, stopAll } from './support.mjs'
 
 const all = readdirSync(new URL('.', import.meta.url)).filter(name => name.endsWith('.test.mjs') && name.includes(process.argv[2] ?? ''))
 if (all.length === 0) throw new Error(`no test file matches ${process.argv[2]}`)
-const inDirectMode = /^(child|failure|job|lapse|run|shards|shards-churn|sharing|stuck|take)\./
+const inDirectMode = /^(child|failure|job|lapse|lock|run|shards|shards-callers|shards-churn|sharing|stuck|take)\./
 const files = all.filter(name => direct ? inDirectMode.test(name) : name !== 'child.test.mjs')
 if (files.length === 0) process.exit()
 const suites = await Promise.all(files.map(name => import(`./${name}`)))

@@ -46,7 +46,7 @@ function run(hold: Hold, call: () => unknown, reply: Reply): unknown {
   reply.then = fulfilled => { void hold.awaitResponse().then(fulfilled) }
   const send = reply.send.bind(reply)
   reply.send = body => {
-    hold.begin() // after a disconnect, Fastify drops a web stream without ending the response
+    hold.sent() // after a disconnect, Fastify drops a web stream without ending the response
     return send(body)
   }
   const result = hold.run(call)

@@ -2,8 +2,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import type { Signal } from '../latch.js'
 import type { Log } from '../log.js'
-import { after, onAbort } from '../time.js'
+import { afterIdle, onAbort } from '../time.js'
 import { pathOf } from './protocol.js'
+import { Waits } from './waits.js'
 
 const responseGrace = 1000 // how long a response may take after a successor has arrived
 const defaultAbandonAfter = 30_000 // only for a handler that may be waiting for its client
@@ -17,6 +18,11 @@ export interface Admission {
 
 export interface HoldOptions {
   abandonAfter: number | undefined
+  /**
+   * Without `abandonAfter`, a handler is then abandoned only if it waits in vain for its client, but within seconds once a successor
+   * waits. Shards need that, because their state is saved after the last handler.
+   */
+  watchesWaits?: boolean
   log: Log
 }
 
@@ -29,13 +35,18 @@ export class Hold {
   released = false
   readonly #responded: Promise<void>
   readonly #forgetSignal: () => void
+  readonly #waits: Waits | undefined
   #resolve!: () => void
-  #begun = false
+  #sent = false
+  #full: boolean | undefined
+  #wasCut = false
   #ended = false
   #closed = false
   #awaitsResponse = false
   #reported = false
   #pending = 0
+  #handlers = 0 // that were called
+  #gaveUp = -1 // the number of the last one whose promise has resolved after the disconnect
   #source: Partial<Readable> | undefined // streams of older libraries lack some properties
   #timer: NodeJS.Timeout | undefined
 
@@ -53,23 +64,35 @@ export class Hold {
     }
     const write = response.write.bind(response) as (...args: unknown[]) => boolean
     response.write = (...args: unknown[]) => {
-      this.begin() // after a disconnect, a write does not set headersSent
-      return write(...args)
+      this.#full = !write(...args)
+      return !this.#full
     }
     response.once('close', () => { this.#close() }).on('pipe', source => {
-      this.begin()
       this.#source = source.once('close', () => { this.#checkSoon() })
       this.#checkSoon()
     })
+    if (options.watchesWaits && options.abandonAfter === undefined) {
+      this.#waits = new Waits(request, response, () => ({
+        isRunning: this.#isRunning, hasEnded: this.#ended, isFull: this.#full, source: this.#source,
+        isDone: this.#sent || this.#gaveUp === this.#handlers,
+      }))
+    }
     this.#forgetSignal = onAbort(action.signal, () => { this.#overtaken() })
+  }
+
+  get #isRunning(): boolean {
+    return this.#pending > 0 && !this.#awaitsResponse
   }
 
   /** Calls a handler, and keeps the admission until the promise that it returns has settled. */
   run(handler: () => unknown): unknown {
-    const result = handler()
+    const turn = ++this.#handlers, result = handler()
     if (!(result instanceof Promise)) return result
     this.#pending++
-    return result.catch((error: unknown) => {
+    return result.then((value: unknown) => {
+      if (this.request.socket.destroyed) this.#gaveUp = Math.max(this.#gaveUp, turn)
+      return value
+    }, (error: unknown) => {
       if (this.response.headersSent) this.#end() // frameworks then close the connection without ending the response
       throw error
     }).finally(() => {
@@ -85,9 +108,9 @@ export class Hold {
     this.#awaitsResponse = false
   }
 
-  /** Records that a handler has begun its response, or has passed it to a stream or to its framework. */
-  begin(): void {
-    this.#begun = true
+  /** Records that a handler has passed its response to its framework. */
+  sent(): void {
+    this.#sent = true
   }
 
   /** Records that a handler is done, although its framework will not end the response if the client has gone. */
@@ -127,26 +150,29 @@ export class Hold {
   }
 
   #abandonLater(): void {
-    const { abandonAfter, log } = this.options, ms = abandonAfter ?? defaultAbandonAfter
+    const { abandonAfter } = this.options, ms = abandonAfter ?? defaultAbandonAfter
     if (this.released || ms >= 2 ** 31) return
     this.#timer = setTimeout(() => {
-      if (abandonAfter === undefined && !this.#mayAwaitClient()) {
+      if (abandonAfter === undefined && !(this.#waits?.areInVain ?? this.#mayAwaitClient())) {
         this.#report()
         this.#timer?.refresh()
-        return
-      }
-      log(`the handler of ${pathOf(this.request)} never ended its response; successors no longer wait for it`)
-      this.#release()
+      } else this.#abandon()
     }, ms).unref()
+  }
+
+  #abandon(): void {
+    this.options.log(`the handler of ${pathOf(this.request)} never ended its response; successors no longer wait for it`)
+    this.#release()
   }
 
   // A correct handler never ends its response if it waits for the rest of a body, or for a client to read.
   #mayAwaitClient(): boolean {
     const { request, response } = this
     if (!request.complete || (response.headersSent && !this.#ended)) return true
-    if (this.#pending > 0 && !this.#awaitsResponse) return false
+    if (this.#isRunning) return false
     const isReading = request.readableFlowing !== null || request.listenerCount('data') > 0
-    return this.#begun || (isReading && !request.readableEnded) // a disconnect discards the unread part of a complete body
+    const hasBegun = this.#sent || this.#full !== undefined || Boolean(this.#source) // after a disconnect, a write does not set headersSent
+    return hasBegun || (isReading && !request.readableEnded) // a disconnect discards the unread part of a complete body
   }
 
   // It logs again when a successor arrives, which can be weeks later.
@@ -163,16 +189,19 @@ export class Hold {
 
   // A former leader that stops in the middle of its upload, or does not let its response end, must not block its successor.
   #overtaken(): void {
-    if (!this.request.complete) this.request.destroy()
-    after(responseGrace, () => {
-      if (this.released || this.response.writableFinished) return
-      if (this.response.headersSent) this.#cut()
-      else if (!this.#closed) this.#overtaken()
+    const { request, response } = this
+    if (!request.complete) request.destroy(request.listenerCount('error') > 0 ? this.action.signal.reason as Error : undefined)
+    afterIdle(responseGrace, () => {
+      if (this.released) return
+      if (response.headersSent && !response.writableFinished && !this.#wasCut) this.#cut()
+      else if ((this.#closed || request.socket.destroyed) && this.#waits?.areInVain) this.#abandon()
+      this.#overtaken()
     })
   }
 
   #cut(): void {
     const { response } = this
+    this.#wasCut = true
     this.request.socket.destroy()
     // `once(response, 'drain')` would wait for ever. A pipe would throw the error, and stops by itself.
     if (!this.#source && response.listenerCount('error') > 0) response.emit('error', this.action.signal.reason)

@@ -17,8 +17,8 @@ export type KeyOf<R> = (request: R) => string | null
 
 export interface GateOptions {
   /**
-   * How long a request counts as running after its client has gone. By default there is no limit, except 30 s for an unfinished
-   * upload or a response that has begun, whose handler may be waiting for that client.
+   * How long a request counts as running after its client has gone. By default there is no limit, but a handover does not wait for
+   * a handler that itself only waits for that client.
    */
   abandonAfter?: number | undefined
 }
@@ -41,7 +41,9 @@ export class HttpGate {
     checkNames(owner, options, { abandonAfter: true } satisfies Names<GateOptions>)
     const abandonAfter = options.abandonAfter ?? undefined
     if (abandonAfter !== undefined) checkDuration('abandonAfter', abandonAfter, 0)
-    return { abandonAfter, log: this.log, refusal, entrance: (request, raw) => this.#entrance(() => keyOf(request), raw) }
+    return {
+      abandonAfter, watchesWaits: true, log: this.log, refusal, entrance: (request, raw) => this.#entrance(() => keyOf(request), raw),
+    }
   }
 
   leaseOf(request: IncomingMessage): Lease {
