@@ -23,8 +23,6 @@ export interface Duty {
   stands: Stand[]
   /** If a candidacy reports open shards, the work must call `opened` once it serves its shard. */
   work(leadership: Leadership, opened: () => void): Promise<unknown>
-  /** How long the work may take to stop, or undefined for no limit. */
-  grace: number | undefined
   /** Is called for each session. */
   began?(session: Session): void
 }
@@ -116,7 +114,7 @@ export class Campaign {
     this.#working.add(work)
     const reports: Promise<void>[] = [] // one that is still on its way would stop a new leadership too
     const report = (): void => { reports.push(this.#stuck.report(session, leadership.token, settled(work))) }
-    const inTime = await leadership.outlast(work, this.duty.grace, report)
+    const inTime = await leadership.outlast(work, this.settings.grace, report)
     resign(!inTime || reports.length > 0 || await work > 0)
     const pause = await work
     this.#working.delete(work)

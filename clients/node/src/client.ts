@@ -44,25 +44,33 @@ export class Client {
     checkWork(work)
     const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
     if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
-    const { grace, log } = this.#settings
-    const duty: Duty = { stands, grace, work: leadership => perform(work, leaseOf(leadership).lease, log) }
+    const duty: Duty = { stands, work: leadership => perform(work, leaseOf(leadership).lease, this.#settings.log) }
     await closable(options.signal, signal => new Campaign(this.#settings, duty).run(signal))
   }
 
-  /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
+  /**
+   * Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did.
+   *
+   * If the lease was lost before the work returned, the call rejects with {@link LeaseEnded}, because another process may have
+   * held the lock meanwhile. A requested handover or an aborted signal only tells the work to stop, and is not an error.
+   */
   async lead<T>(scope: OneScope, work: Work<T>, options: LockOptions = {}): Promise<T> {
     checkNames('client.lead', options, lockNames)
     checkServiceTtl(this.#settings.store)
     checkWork(work)
-    return new Turn(this.#settings, scope, options)
-      .take(({ leadership }) => perform(work, leaseOf(leadership).lease, this.#settings.log, { deep: false }))
+    return new Turn(this.#settings, scope, options).take(async ({ leadership }) => {
+      const result = await perform(work, leaseOf(leadership).lease, this.#settings.log, { deep: false })
+      leadership.checkNotLost()
+      return result
+    })
   }
 
   /**
    * Runs the work to success once for a key, across all processes.
    *
-   * If the work throws, or returns after it was told to stop, the run is recorded as failed and the call rejects. Another
-   * caller may then run the key. A process that dies after the work's effect and before the record causes a second run.
+   * If the work throws, the run is recorded as failed and the call rejects. Another caller may then run the key. The same holds if
+   * the work returns after a stop that it can have seen, through its lease or the call's signal, unless it has called
+   * {@link JobLease.markFinished}. A process that dies after the work's effect and before the record causes a second run.
    */
   async once<T>(scope: OneScope, key: string, work: Work<T, JobLease>, options: JobOptions = {}): Promise<JobResult<T>> {
     checkNames('client.once', options, jobNames)

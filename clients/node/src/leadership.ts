@@ -4,7 +4,7 @@ import { Latch, type Signal } from './latch.js'
 import type { Log } from './log.js'
 import { after, idle, onAbort, settled, sleep } from './time.js'
 
-/** When work counts as stuck, from the order to stop or from a job's time limit. */
+/** When work counts as stuck, from the order to stop or from a time limit. */
 export const stuckAfter = 30_000
 
 /** One election of this process for one scope. The work sees it through a Lease. */
@@ -51,6 +51,14 @@ export class Leadership {
     return this.leaseIsValid() && !this.stopped.aborted
   }
 
+  /** Throws LeaseEnded if another process may lead by now. A mere order to stop is not a loss. */
+  checkNotLost(): void {
+    this.leaseIsValid() // its timer may be late
+    if (!this.lost.aborted) return
+    throw new LeaseEnded(`lost the lease of ${this.token.scope} before the work ended: ${String(this.lost.reason)}; ` +
+      'another process may have held the lock meanwhile, so check or repeat the work')
+  }
+
   stop(why: string): void {
     if (this.stopped.aborted) return
     this.#stopped.abort(new LeaseEnded(`this process must stop leading ${this.token.scope}: ${why}`))
@@ -63,10 +71,10 @@ export class Leadership {
     this.#exceeded.abort()
   }
 
-  /** Stops the work as a failure of this process, unless it was told to stop before. */
+  /** Like {@link exceed}, but it counts as a failure of this process, unless the work was told to stop before. */
   fail(why: string): void {
     this.hasFailed ||= this.held()
-    this.stop(why)
+    this.exceed(why)
   }
 
   /** Notes what the latest view says about the scope. */

@@ -27,6 +27,8 @@ export interface JobLease extends Lease {
   readonly periodStart: Date | undefined
   /** 1 for the first run of the key, then 2, and so on. */
   readonly attempt: number
+  /** Says that all of the work is done, so that a normal return is a success even if the run was told to stop. A throw still fails it. */
+  readonly markFinished: () => void
 }
 
 /** What a leader does. The promise must settle only after all of the work has stopped. */
@@ -35,8 +37,8 @@ export type Work<T = unknown, L extends Lease = Lease> = (lease: L) => T | Promi
 /** The leaderships whose work has started, and has not been told to stop. */
 export const working = new Set<Leadership>()
 
-/** Returns the lease of a leadership, and a function that reports whether the work was told to stop. */
-export function leaseOf(leadership: Leadership): { lease: Lease, told: () => boolean } {
+/** Returns the lease of a leadership, and a function that reports whether the work can see a stop through it. */
+export function leaseOf(leadership: Leadership): { lease: Lease, isInformed: () => boolean } {
   const { token: { scope, fenceToken: fence, term, leaderId }, stopped } = leadership
   working.add(leadership)
   onAbort(stopped, () => working.delete(leadership))
@@ -64,5 +66,5 @@ export function leaseOf(leadership: Leadership): { lease: Lease, told: () => boo
       return held()
     },
   }
-  return { lease, told: () => informed && stopped.aborted }
+  return { lease, isInformed: () => informed }
 }

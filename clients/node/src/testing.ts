@@ -38,7 +38,10 @@ export async function close(): Promise<void> {
   await closeChildren()
 }
 
-/** Ends this process's lease on a scope, so that a test can see its work stop. `run` then campaigns again. */
+/**
+ * Tells this process's work on a scope to stop, as a requested handover does, so that a test can see it stop.
+ * The lease is not lost, so `lead` still settles as its work does. `run` campaigns again.
+ */
 export function endLease(scope: string): void {
   const held = [...working].filter(leadership => leadership.token.scope === scope)
   if (held.length === 0) throw new LeadershipError(`no work in this process holds a lease on ${scope}; wait until the work has started`)

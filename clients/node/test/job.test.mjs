@@ -41,6 +41,8 @@ const unfinished = {
   'leaves-its-loop': [(lease, stop) => { while (lease.held()) stop() }, { name: 'LeaseEnded' }],
   'wakes-early': [async (lease, stop) => { await Promise.all([lease.sleep(ttl), stop()]) }, { name: 'LeaseEnded' }],
   'obeys-its-signal': [({ signal }, stop) => { while (!signal.aborted) stop() }, { name: 'LeaseEnded' }],
+  'obeys-the-callers-signal': [(_, stop) => stop(), { name: 'LeaseEnded', message: /signal was aborted.*lease\.markFinished\(\)/ }],
+  'throws-after-markFinished': [lease => { throw new RangeError(lease.markFinished()) }, RangeError],
 }
 
 export default function () {
@@ -54,6 +56,22 @@ export default function () {
       assert.deepEqual(await once(scope, 'k', never, { ttl }), { ran: false })
     })
   }
+
+  it('markFinished completes the key, before or after the stop', async () => {
+    for (const order of [['stop', 'mark'], ['mark', 'stop']]) {
+      const stop = new AbortController(), key = order.join('-')
+      const { result } = await once('job/marked', key, ({ held, markFinished }) => {
+        for (const step of order) if (step === 'stop') stop.abort(); else markFinished()
+        return held()
+      }, { ttl, signal: stop.signal })
+      assert.deepEqual([result, await once('job/marked', key, never, { ttl })], [false, { ran: false }])
+    }
+  })
+
+  it('a run that cannot have seen its stop succeeds, although it has a signal', async () => {
+    const options = { ttl, signal: new AbortController().signal }
+    assert.equal((await once('job/unaware', 'k', () => leadership.endLease('job/unaware'), options)).ran, true)
+  })
 
   it('work that cannot run to its end is refused before it uses an attempt', async () => {
     for (const work of [undefined, function* () {}, async function* () {}, (lease, done) => done()]) {

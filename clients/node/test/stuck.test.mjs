@@ -42,7 +42,7 @@ export default function () {
       await reported(scope)
       assert.deepEqual(await standsOf(scope), [])
       await finish(child, scope)
-      if (call === 'once') assert.equal((await lastRun(scope)).result, 'succeeded')
+      if (call === 'once') assert.equal((await lastRun(scope)).result, 'succeeded') // it has called markFinished
     })
   }
 
@@ -72,6 +72,26 @@ export default function () {
     child.tell('finish')
     await child.line(`began ${scope}.`)
     await finish(child, scope)
+  })
+
+  for (const slow of ['call', 'lost']) it(`a shard waits for a slow ${slow}, also after the drain's limit, and reports it`, async () => {
+    const set = `stuck-${slow}`, scope = `shard/${set}/0000`, child = program('slow-shard.mjs', set, slow)
+    await child.line('ready')
+    child.stdin.write('abort\n')
+    await child.line(`the work for ${scope} is still running`)
+    await reported(scope)
+    assert.equal((await leader(scope)).process, set)
+    child.stdin.write('finish\n')
+    assert.equal(await child.line('lost, held:'), 'true')
+    assert.equal(await child.exited, 0, child.said)
+  })
+
+  it('releases a shard whose gained ignores openTimeout', async () => {
+    const child = program('slow-shard.mjs', 'stuck-gained', 'gained')
+    await child.line('lost the lease of shard/stuck-gained/0000')
+    await until('the release', async () => !await leader('shard/stuck-gained/0000'))
+    child.stdin.write('abort\nfinish\n')
+    assert.equal(await child.exited, 0, child.said)
   })
 
   it('releases a job after its time limit', async () => {

@@ -1,7 +1,7 @@
 import { Campaign, type Duty } from '../campaign.js'
 import { isRefused, Unavailable } from '../errors.js'
 import { Latch, type Signal } from '../latch.js'
-import { stuckAfter, type Leadership } from '../leadership.js'
+import type { Leadership } from '../leadership.js'
 import { leaseOf, type Lease } from '../lease.js'
 import { inBursts } from '../log.js'
 import { checkNames, type Names } from '../options.js'
@@ -24,17 +24,26 @@ export interface WorkerOptions {
    * is released and `lost` is not called. Its lease ends when the shard must be handed over.
    */
   gained?: ShardCallback | undefined
-  /** Runs after the last call for a shard has ended. Its lease is held only if this process still owns the shard, as in a handover. */
+  /**
+   * Runs after the last call for a shard has ended. Its lease is held only if this process still owns the shard, as in a handover.
+   * The successor waits for the calls and for this function, unless the set's `grace` ends that wait.
+   */
   lost?: ShardCallback | undefined
   /** The host:port at which this process accepts calls. The default is that of the set's options. */
   address?: string | undefined
   /** Starts the drain. The call resolves when that is over. */
   signal?: AbortSignal | undefined
-  /** How long a drain may go on serving the shards that wait for a successor. The default is 20 s, and 0 releases all at once. */
+  /**
+   * How long a drain may go on serving the shards that wait for a successor. The default is 20 s, and 0 closes all at once.
+   * It does not limit the wait for running calls and `lost`; the set's `grace` does.
+   */
   drain?: number | undefined
   /** How long a handover lets running calls finish before their leases end. The default is 1 s. */
   linger?: number | undefined
-  /** How long `gained` may take before its lease ends and it counts as failed. By default there is no limit. */
+  /**
+   * How long `gained` may take before its lease ends and it counts as failed. By default there is no limit.
+   * If it still has not returned, the shard is released after the set's `grace`, or else 30 s later.
+   */
   openTimeout?: number | undefined
 }
 
@@ -83,7 +92,6 @@ export class Worker {
   #duty(): Duty {
     return {
       stands: [{ selector: { kind: 'shard', namespace: this.layout.name }, priority: undefined, reportsOpen: true }],
-      grace: this.settings.grace ?? stuckAfter, // one stalled caller must not keep a shard down
       began: session => void this.#join(session),
       work: (leadership, opened) => this.#lead(leadership, opened),
     }

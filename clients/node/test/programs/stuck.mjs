@@ -15,7 +15,7 @@ createInterface({ input: process.stdin }).on('line', line => orders[line]())
 
 function work(lease) {
   console.log(`began ${lease.scope}.`)
-  return finish.promise.then(() => call === 'run' && lease.sleep())
+  return finish.promise.then(() => call === 'run' ? lease.sleep() : lease.markFinished?.())
 }
 
 if (call === 'run') await run(JSON.parse(selectors), work, options)
