@@ -44,16 +44,17 @@ class Exchange:
     """Runs the application, and closes the admission when the application and its threads have ended.
 
     To stop an application, the exchange is cut: the application sees a client that has gone. Cancelling it is the last resort,
-    because Quart and Django then return without stopping the task that runs the view.
+    because Quart and Django then return without stopping the task that runs the view. Without cancels, only the server does that.
     """
 
-    def __init__(self, admission: Admission, receive: Receive, send: Send, abandon_after: float) -> None:
+    def __init__(self, admission: Admission, receive: Receive, send: Send, abandon_after: float, *, cancels: bool = True) -> None:
         self._admission, self._server_receive, self._server_send = admission, receive, send
         self._abandon_after, self._stall, self._handoffs = abandon_after, Stall(admission), Handoffs(admission)
         self._waits: set[asyncio.Timeout] = set()
         self._started = asyncio.Event()  # the response has begun
         self._uploaded = self._responded = self._disconnected = False
         self._cut = self._told = False
+        self._cancels = cancels
 
     async def run(self, app: App, request: Message) -> bool:
         """Return False if the request was cut before its response began."""
@@ -65,6 +66,7 @@ class Exchange:
         try:
             await asyncio.wait([self._task])
         except asyncio.CancelledError:
+            self._cancels = True
             self._cut_off()
             raise
         if not self._cut:
@@ -90,7 +92,7 @@ class Exchange:
             responding = self._started.is_set() and not self._responded
             if self._stall.too_long(reading=bool(self._waits) and not self._uploaded, responding=responding):
                 self._cut_off()
-        elif not self._told and not self._waits:
+        elif self._cancels and not self._told and not self._waits:
             self._told = self._task.cancel()
 
     def _cut_off(self) -> None:

@@ -95,7 +95,8 @@ def asgi(shards: _Set, app: App, key: Callable[[Message], Key | None]) -> App:
             admitted = await _arrive(shards, wanted, lambda name: _asgi.header(request, name)).enter_async()
         except (Misrouted, _Answer) as refusal:
             return _answer_to(refusal)
-        if await Exchange(admitted, receive, send, ABANDON_AFTER).run(app, {**request, _LEASE: admitted.lease}):
+        exchange = Exchange(admitted, receive, send, ABANDON_AFTER, cancels=False)  # a handover waits for a slow view
+        if await exchange.run(app, {**request, _LEASE: admitted.lease}):
             return None
         return _Answer(503, f"{admitted.lease.scope} has moved before the request's body was complete")  # the view has begun
 

@@ -21,8 +21,8 @@ def serve(app: WSGIApplication, environ: WSGIEnvironment, start_response: StartR
     client = _Client(environ, admission)
 
     def start(*args: Any, **keywords: Any) -> Callable[[bytes], object]:
-        client.responding = True
-        return start_response(*args, **keywords)
+        write = start_response(*args, **keywords)
+        return lambda chunk: write(client.sending(chunk))
 
     try:
         threading.Thread(target=client.watch, name="leadership guard", daemon=True).start()
@@ -39,7 +39,8 @@ class _Client:
     """Shuts down the connection of a former leader, because nothing else interrupts a thread that waits for it."""
 
     def __init__(self, environ: WSGIEnvironment, admission: Admission) -> None:
-        self._connection: Any = environ.get("gunicorn.socket") or environ.get("werkzeug.socket") or environ.get("wsgi.input")
+        body = getattr(environ.get("wsgi.input"), "rfile", environ.get("wsgi.input"))  # gevent and eventlet wrap the file
+        self._connection: Any = environ.get("gunicorn.socket") or environ.get("werkzeug.socket") or body
         self._stall, self._forgotten, self._lock = Stall(admission), threading.Event(), threading.RLock()
         self.reading = self.responding = self._cut = False
 
@@ -55,6 +56,12 @@ class _Client:
     def forget(self) -> None:
         with self._lock:  # the connection may serve another request next
             self._forgotten.set()
+
+    def sending(self, chunk: bytes) -> bytes:
+        """Pass a part of the response on. The server sends nothing before the first, so the client cannot stall until then."""
+        self.check()
+        self.responding = True
+        return chunk
 
     def check(self) -> None:
         if self._cut:
@@ -112,8 +119,7 @@ class _Response:
 
     def __iter__(self) -> Iterator[bytes]:
         for chunk in self._body:
-            self._client.check()
-            yield chunk
+            yield self._client.sending(chunk)
 
     def close(self) -> None:
         self._client.forget()
