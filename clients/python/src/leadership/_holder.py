@@ -16,6 +16,8 @@ _open: set["Holder"] = set()
 class Holder(abc.ABC):
     """The monitor's lock protects all fields. Take it only in a plain with statement, which a signal cannot leave locked."""
 
+    exit_within: float = 5  # seconds for which the end of the process waits for this call
+
     def __init__(self, ttl: float, options: Options, monitor: Monitor) -> None:
         self.ttl, self._stop, self._pid = ttl, options.get("stop"), os.getpid()
         grace = options.get("grace")
@@ -26,6 +28,10 @@ class Holder(abc.ABC):
     @abc.abstractmethod
     def is_closed(self) -> bool:
         """Report whether the process may exit without waiting for this call."""
+
+    def unfinished(self) -> list[str]:
+        """Return the scopes whose work an exit would abandon."""
+        return list(self.state.working)
 
     @property
     def forked(self) -> bool:

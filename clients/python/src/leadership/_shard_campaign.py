@@ -22,6 +22,7 @@ from ._state import Session, Tenure
 L = TypeVar("L", bound=BaseLease)
 
 _JOIN_TIMEOUT = 5  # seconds
+_EXIT_WITHIN = 30  # seconds for which the end of the process waits for calls and lost, without a grace
 _STRAY = "ignoring %s, which is not one of the %d shards of the set; retire it, or correct the count"
 
 
@@ -42,6 +43,7 @@ class ShardCampaign(Campaign, Generic[L]):
         identity.request["stands"][0]["reportsOpen"] = True
         super().__init__(identity, options)
         self.state, self._set, self._new_lease = ShardState(self.ttl, self.state.grace, timing), shards, new_lease
+        self.exit_within = _EXIT_WITHIN if self.state.grace is None else timing.linger + self.state.grace
         self.openings = Monitor(self.monitor.lock)  # for calls that came early, which must not wake the other waiters
         self.leases: dict[str, L] = {}  # by scope, from gained until lost
         self._steps: collections.deque[Step[L]] = collections.deque()

@@ -5,16 +5,18 @@ import atexit
 from . import _child, _clock
 from ._errors import LeadershipError
 from ._holder import open_holders
+from ._nodes import log
 from ._pool import close_pools
 from ._shard_owners import close_tables
 
-_STOP_WITHIN = 5  # seconds
+_ABANDONED = "abandoning the work for %s, which has not finished within %g s; set stop, and wait for its call to return first"
 
 
 def close() -> None:
     """Close this process's sessions, connections and child processes, which empties its memory:// stores.
 
-    Calls in progress are stopped, and get 5 s to return. End every watch first. A later call connects again.
+    Calls in progress are stopped, and get 5 s to return. Shards get their grace, or else 30 s. End every watch first.
+    A later call connects again.
     """
     _stop_calls()
     close_tables()
@@ -31,10 +33,14 @@ def end_lease(scope: str) -> None:
 @atexit.register
 def _stop_calls() -> None:
     """Give the calls in other threads a moment to stop their work and release their scopes."""
-    deadline = _clock.now() + _STOP_WITHIN
+    began = _clock.now()
     for _ in range(2):  # a call that is stopping may still open a session
         for holder in (holders := open_holders()):
             holder.stop()
         for holder in holders:
+            deadline = began + holder.exit_within
             holder.monitor.wait(lambda: holder.is_closed() or _clock.now() >= deadline, lambda: deadline)  # noqa: B023
+    for holder in open_holders():
+        for scope in holder.unfinished():
+            log.error(_ABANDONED, scope, holder.exit_within)
     close_pools()
