@@ -58,7 +58,7 @@ class Claim:
 
     def _occupy(self, shared: SharedSession, scope: str, taken: Json | None = None) -> Slot:
         call = self._call
-        own = call.state.session = Session(shared.id, 0, shared.state.session.interval)
+        own = call.state.session = Session(shared.id, 0, shared.state.session.interval, ended=self._pool.is_too_short(shared))
         slot = self.slot = Slot(call, shared, scope, call.stand, self._size, own)
         if taken:
             slot.fence, slot.has_run = taken["fenceToken"], bool(call.key)
@@ -75,7 +75,7 @@ class Claim:
         pool = self._pool
         while not give_up():
             for shared in pool.usable(self._size):
-                if not scope or shared.granted_ttl == round(self._call.ttl, 3):
+                if not scope or shared.granted_ttl == round(pool.identity.ttl, 3):
                     return self._occupy(shared, scope)
             if not pool.is_opening:
                 slot = self._occupy(await pool.open_session(self.link, [self._call.stand] if scope else [], give_up), scope)

@@ -17,17 +17,19 @@ class Identity(NamedTuple):
     ttl: float
     witness: Witness
     request: Json  # of OpenSession
+    raises_ttl: bool  # the user has set none, so it is at least the cluster's safe one
 
 
 def identify(scopes: list[Scope], options: Options, *, is_job: bool = False, holds_locks: bool = False) -> Identity:
     """With holds_locks, the registrar never rebalances what the session leads."""
     cluster = route(options, is_job=is_job)
-    ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL if isinstance(cluster, Store) else 5), 0.1, 3600)
+    ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL), 0.1, 3600)
     path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or cluster.witness or DEFAULT_SOCKET
     witness = witness_at(os.fspath(path))
     host = socket.gethostname()
     labels = _labels(options, host, witness, holds_locks)
-    return Identity(cluster, ttl, witness, _open_request(scopes, options, cluster, host, labels, ttl))
+    raises_ttl = "ttl" not in options and not isinstance(cluster, Store)
+    return Identity(cluster, ttl, witness, _open_request(scopes, options, cluster, host, labels, ttl), raises_ttl)
 
 
 def _labels(options: Options, host: str, witness: Witness, holds_locks: bool) -> dict[str, str]:

@@ -60,8 +60,9 @@ class ClusterOptions(TypedDict, total=False):
 class Options(ClusterOptions, total=False):
     """The options of every call that campaigns. Durations are in seconds.
 
-    ttl: How long the session lasts without a keepalive. The default is 5; in direct mode it is 4, and the limit is 60.
-        A job in direct mode may set up to 600, and by default can get a longer lease (docs/build/direct.md).
+    ttl: How long the session lasts without a keepalive. The default is 4, or the cluster's safe TTL if that is longer.
+        In direct mode the limit is 60. A job there may set up to 600, and by default can get a longer lease
+        (docs/build/direct.md).
     grace: How long work may take to return after it was told to stop. The scope is then released, although the work still
         runs. By default there is no limit: while the lease is renewed, the successor waits for the work.
     stop: Ends the call and tells its work to stop. A signal handler may set it.
