@@ -102,7 +102,7 @@ class FrameworkTest(Case):
 
     def test_django_with_gunicorn(self) -> None:
         self.write(DJANGO)
-        (self.dir / "gunicorn.conf.py").write_text(printed(PAGE, "post_worker_init"))
+        (self.dir / "gunicorn.conf.py").write_text(printed(PAGE, "import consume"))
         self.check([self.server("gunicorn --preload --no-control-socket --bind fd://{fd} app:app") for _ in range(3)])
 
     def test_starlette_with_uvicorn(self) -> None:

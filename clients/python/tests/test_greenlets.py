@@ -138,7 +138,7 @@ class GreenletTest(ClusterCase):
 
     def test_the_recipe_for_gunicorn_and_the_witness_work_in_a_gevent_worker(self) -> None:
         consume = "def consume(lease):\n    say('leading', os.getpid())\n    lease.sleep()\n"
-        recipe = printed("docs/build/python.md", "post_worker_init").replace("billing/eu", self.scope)
+        recipe = printed("docs/build/python.md", "import consume").replace("billing/eu", self.scope)
         (self.dir / "gunicorn.conf.py").write_text(recipe)
         (self.dir / "app.py").write_text(JOB + consume + "app = print")
         command = "-m gunicorn --no-control-socket --worker-class gevent --bind unix:socket app:app"

@@ -87,7 +87,7 @@ class HostTest(ClusterCase):
 
     def test_gunicorn_with_preload(self) -> None:
         self.write("app.py", WSGI_APP + printed(PAGE, "WSGIGuard("))
-        self.write("gunicorn.conf.py", printed(PAGE, "post_worker_init"))
+        self.write("gunicorn.conf.py", printed(PAGE, "import consume"))
         self.check_two_workers(self.serve("gunicorn --preload --no-control-socket --workers 2 --bind fd://{fd} app:app"))
 
     def test_gunicorn_with_a_campaign_in_its_master(self) -> None:

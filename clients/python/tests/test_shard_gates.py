@@ -111,8 +111,8 @@ class MiddlewareTest(SetCase):
         self.assertEqual(worker.events[1:], [("lost", 0, True)])
 
     def test_the_manuals_worker_serves_and_stops(self) -> None:
-        source = printed("docs/build/python.md", "leadership.Shards(").replace('"orders", 64', f'"{self.name}", 2')
-        program = self.python(source.replace("time.sleep(1)", "").replace("stop=stop", f"stop=stop, ttl={LONG_TTL}"), "0")
+        source = printed("docs/build/python.md", "make_server(").replace('"orders", 64', f'"{self.name}", 2')
+        program = self.python(source.replace("time.sleep(1)", "").replace("stop=stop", f"stop=stop, ttl={LONG_TTL}"))
         caller = Shards(self.name, 2)
         self.addCleanup(caller.close)
         owner = until(lambda: caller.owner("/Zoë"), "the owner")

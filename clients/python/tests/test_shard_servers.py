@@ -1,11 +1,17 @@
-"""Under real servers, the gate of a set of shards cuts a caller that stalls a handover, and waits for a slow view."""
+"""Under real servers, the gate of a set of shards cuts a caller that stalls a handover, and waits for a slow view.
+
+The manual's workers each get their own port there.
+"""
 
 import contextlib
+import http.client
 import socket
 import sys
 
+from leadership import Shards
+
 from .shard_support import SetCase
-from .support import LONG_TTL, PATIENCE, Program, until
+from .support import LONG_TTL, PATIENCE, Program, printed, until
 
 WORKER = f"""
 import asyncio, os, threading, time, leadership
@@ -86,6 +92,16 @@ import gevent.pywsgi, socket, sys, worker
 gevent.pywsgi.WSGIServer(socket.socket(fileno=int(sys.argv[1])), worker.wsgi).serve_forever()
 """
 
+APP = """
+import os, leadership
+orders = leadership.Shards(os.environ["SET"], 2)
+gained, lost = None, lambda shard, lease: os.write(1, b"saved\\n")
+application = orders.wsgi(lambda _, start: start("200 OK", []) and [], key=lambda environ: environ["PATH_INFO"])
+async def app(scope, receive, send):
+    await send({"type": "http.response.start", "status": 200, "headers": []})
+    await send({"type": "http.response.body"})
+"""
+
 
 class ServerTest(SetCase):
     def check(self, *arguments: str, answers: bool = True) -> None:
@@ -120,3 +136,38 @@ class ServerTest(SetCase):
 
     def test_gevent(self) -> None:
         self.check("-c", GEVENT, "{fd}")
+
+
+class ManualTest(SetCase):
+    def write(self, name: str, containing: str) -> None:
+        (self.dir / "app.py").write_text(APP)
+        (self.dir / name).write_text(printed("docs/build/python.md", containing).replace('"orders", 64', f'"{self.name}", 2'))
+
+    def check(self, *programs: Program) -> None:
+        """Two workers own one shard each, and each answers every call to its address."""
+        caller = self.enterContext(contextlib.closing(Shards(self.name, 2)))
+        paths = list({caller.of(path): path for path in (f"/{n}" for n in range(50))}.values())
+
+        def status(path: str) -> int:
+            owner = until(lambda: caller.owner(path))
+            with contextlib.closing(http.client.HTTPConnection(owner.address, timeout=PATIENCE)) as connection:
+                connection.request("GET", path)
+                return connection.getresponse().status
+
+        until(lambda: len({owner.address for path in paths if (owner := caller.owner(path))}) == 2, "two addresses")
+        until(lambda: all(status(path) == 200 for path in paths), "both shards")
+        self.assertEqual({status(path) for path in 10 * paths}, {200})
+        for program in programs:
+            program.process.terminate()
+        for program in programs:
+            self.assertEqual(program.wait(), 0, program.output)
+            self.assertIn("saved", program.output)
+
+    def test_uvicorn(self) -> None:
+        self.write("worker.py", "uvicorn.Server(")
+        self.check(*(self.start(sys.executable, "worker.py", SET=self.name) for _ in range(2)))
+
+    def test_gunicorn(self) -> None:
+        self.write("gunicorn.conf.py", "TCPSocket(")
+        command = "-m gunicorn --no-control-socket --bind=127.0.0.1:0 --workers=2 --threads=2 app:application"
+        self.check(self.start(sys.executable, *command.split(), SET=self.name))
