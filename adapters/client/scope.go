@@ -29,9 +29,6 @@ type Scope struct {
 	// AsLock makes [Client.Run] campaign as [Client.Lock] does, for a task that ends: rebalancing and priorities never end the
 	// leadership, and an undeclared scope needs no leader afterwards. It requires ID. Jobs ignore it.
 	AsLock bool
-	// LimitStop releases a selected scope if its function has not returned 30 s after its context has ended, or after
-	// [Options.Grace] if that is set. Package shards sets it.
-	LimitStop bool
 	// OnPrepare, if not nil, is called before each call of [Options.Prepare] for a selected scope, for example to update a readiness
 	// probe. The function that it returns gets the result. That is [ErrClosed] or [ErrLeaseLapsed] if Prepare has failed while the
 	// client was closing or had no lease, which says nothing about this process. Neither function may block.

@@ -25,7 +25,7 @@ func (l *leaseContext) watchStop() {
 	rn := l.runner
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
-	if rn.o.Grace > 0 || l.run.wishFor(l.token, func(w *wish) bool { return w.LimitStop }) != nil {
+	if rn.o.Grace > 0 {
 		l.limitStop()
 	}
 	if l.running() && (l.grace == nil || rn.o.Grace > stuckAfter) {

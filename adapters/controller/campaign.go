@@ -117,7 +117,6 @@ func (m *replica) tryShards(ctx context.Context) (ran bool, _ error) {
 		return false, err
 	}
 	return true, set.Run(ctx, shards.Callbacks{
-		NoStopLimit: true,
 		Gained: func(led context.Context, shard int, _ client.Token) error {
 			if err := m.informers.catchUp(led); err != nil {
 				return err

@@ -132,12 +132,10 @@ type Callbacks struct {
 	// returns an error, the shard is released and Lost is not called. The process gets more shards only as Gained
 	// succeeds. [client.Options.OpenTimeout] limits its time.
 	Gained func(ctx context.Context, shard int, t client.Token) error
-	// Lost runs after the last call for a shard has returned. During a handover, the successor waits for it for at most
-	// 30 s, or [client.Options.Grace]. Use [client.Leading] to check whether the process still owns the shard.
+	// Lost runs after the last call for a shard has returned. During a handover, the successor waits for both, unless
+	// [client.Options.Grace] ends the wait. Use [client.Leading] to check whether the process still owns the shard.
 	// A routed call from Lost to a shard that this process is closing waits for its whole timeout.
 	Lost func(ctx context.Context, shard int, t client.Token)
-	// NoStopLimit makes a handover wait for Lost for as long as the lease is renewed, unless [client.Options.Grace] is set.
-	NoStopLimit bool
 }
 
 // SetLinger sets how long a handover lets running calls finish; see [route.Gate.Linger]. Call it before [Set.Run].
@@ -171,10 +169,7 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 }
 
 func (s *Set) own(ctx context.Context, within time.Duration, admitted *admission, on Callbacks) error {
-	all := []client.Scope{{
-		Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true, OnPrepare: s.onPrepare,
-		LimitStop: !on.NoStopLimit, // one stalled caller must not keep a shard down
-	}}
+	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true, OnPrepare: s.onPrepare}}
 	defer campaigns.add(s)()
 	defer func() { s.stoppedAt.Store(new(time.Now())) }()
 	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {

@@ -1,6 +1,7 @@
 package direct_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -154,27 +155,57 @@ func TestALimitThatTheUserHasSetReleasesStuckWork(t *testing.T) {
 	}
 }
 
-func TestAShardSetReleasesAShardWhoseCallIsOverdue(t *testing.T) {
-	inBothModes(t, "a stalled call", func(m mesh) {
-		c := m.member(client.Options{MemberID: "worker", TTL: 20 * time.Second})
-		set, err := shards.Open(m.Context(), c, "orders", 1)
-		if err != nil {
-			m.Fatal(err)
-		}
-		ctx, stop := context.WithCancel(m.Context())
-		defer stop()
-		go func() { _ = set.Run(ctx, shards.Callbacks{}) }()
-		<-time.After(10 * time.Second)
-		go func() {
-			_ = set.Do(m.Context(), "key", func(context.Context) error { stop(); <-m.Context().Done(); return nil })
-		}()
-		<-time.After(29 * time.Second)
-		_, before := c.Holds(set.Scope(0))
-		<-time.After(2 * time.Second)
-		if _, after := c.Holds(set.Scope(0)); !before || after {
-			m.Errorf("the shard is held after 29 s: %t, and after 31 s: %t", before, after)
-		}
-	})
+func TestAShardIsKeptForSlowWorkUnlessItsUserHasSetALimit(t *testing.T) {
+	const limit = time.Minute
+	for name, c := range map[string]struct {
+		options client.Options
+		slow    string
+		release time.Duration // 0: none
+	}{
+		"a call":              {slow: "call"},
+		"Lost":                {slow: "Lost"},
+		"Gained":              {slow: "Gained"},
+		"a call beyond Grace": {client.Options{Grace: limit}, "call", limit},
+		"OpenTimeout":         {client.Options{OpenTimeout: limit}, "Gained", limit + 30*time.Second},
+	} {
+		inBothModes(t, name, func(m mesh) {
+			c.options.MemberID, c.options.TTL = "worker", 20*time.Second
+			worker := m.member(c.options)
+			set, err := shards.Open(m.Context(), worker, "orders", 1)
+			if err != nil {
+				m.Fatal(err)
+			}
+			ctx, stop := context.WithCancel(m.Context())
+			defer stop()
+			began := make(chan struct{})
+			hangIn := func(stage string) {
+				if stage == c.slow {
+					stop()
+					close(began)
+					<-m.Context().Done()
+				}
+			}
+			go func() {
+				_ = set.Run(ctx, shards.Callbacks{
+					Gained: func(context.Context, int, client.Token) error { hangIn("Gained"); return nil },
+					Lost:   func(context.Context, int, client.Token) { hangIn("Lost") },
+				})
+			}()
+			go func() {
+				for ctx.Err() == nil {
+					<-time.After(time.Second)
+					_ = set.Do(ctx, "key", func(context.Context) error { hangIn("call"); stop(); return nil })
+				}
+			}()
+			<-began
+			<-time.After(cmp.Or(c.release, 3*time.Minute) - time.Second)
+			_, before := worker.Holds(set.Scope(0))
+			<-time.After(2 * time.Second)
+			if _, after := worker.Holds(set.Scope(0)); !before || after != (c.release == 0) {
+				m.Errorf("the shard is held a second before the limit: %t, and a second after it: %t", before, after)
+			}
+		})
+	}
 }
 
 func TestRebalancingInterruptsNoLock(t *testing.T) {

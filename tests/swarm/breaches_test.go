@@ -254,11 +254,10 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"second function":                {ruleOneCall, func(s staged) { s.lead(s.a, "x", 1); s.lead(s.a, "x", 2) }},
 		"no grace":                       {ruleOrderly, func(s staged) { s.lead(s.a, "x", 1).windDown(s.a.r) }},
 		"endless grace":                  {ruleGrace, func(s staged) { s.a.grace = time.Second; s.stops("x").work(time.Second + 1) }},
-		"shard without a limit":          {ruleGrace, func(s staged) { t := s.stops("x"); t.stage = closing; t.work(overdueAfter + 1) }},
 		"endless overrun":                {ruleGrace, func(s staged) { t := s.stops("x"); t.runsUntil = 0; t.work(overdueAfter + 1) }},
 		"default grace":                  {ruleAlone, replaced(time.Hour, func(staged, *tenure) {})},
 		"successor within a Grace":       {ruleAlone, replaced(time.Minute-1, func(s staged, _ *tenure) { s.a.grace = time.Minute })},
-		"shard that is not overdue":      {ruleAlone, replaced(overdueAfter-1, func(_ staged, t *tenure) { t.stage = closing })},
+		"default grace of a shard":       {ruleAlone, replaced(time.Hour, func(_ staged, t *tenure) { t.stage = closing })},
 		"successor before a job's limit": {ruleAlone, replaced(time.Minute, func(_ staged, t *tenure) { t.runsUntil = time.Minute })},
 		"successor before a deadline": {ruleAlone, replaced(time.Minute, func(s staged, _ *tenure) {
 			s.evictions = []*eviction{{scope: "x", lastFence: 1, due: time.Hour}, {scope: "y", lastFence: 1}}

@@ -129,13 +129,10 @@ func (t *tenure) acts() bool {
 const overdueAfter = 30 * time.Second
 
 // releaseAt returns when the limits that the user has set release the scope of a function that does not return. Without any, that
-// is forever or later. Only a shard has a limit by default.
+// is forever or later.
 func (t *tenure) releaseAt() time.Duration {
-	switch {
-	case t.by.grace > 0:
+	if t.by.grace > 0 {
 		return t.told + t.by.grace
-	case t.stage != notAShard:
-		return t.told + overdueAfter
 	}
 	return min(t.progressBy, t.runsUntil) + overdueAfter
 }
@@ -362,7 +359,7 @@ func (h *history) isTrue(j *jobCall, others counter) bool {
 		return j.runs > 0 && !j.succeeded
 	case is(client.ErrRunTooLong):
 		return j.runs > 0 && j.job.MaxRunTime > 0 && j.work.to-j.work.from >= j.job.MaxRunTime
-	case is(errStopped):
+	case is(errStopped), j.lock && j.runs > 0 && is(client.ErrNotLeading):
 		return !calm
 	case j.runs > 0:
 		return false
