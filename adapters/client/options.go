@@ -82,7 +82,7 @@ type Options struct {
 	// [Opened]. The context then ends with [ErrOpenTimeout], and the shard goes to another process. By default there is no limit.
 	OpenTimeout time.Duration
 	// TTL is the length of the session's lease, from [core.MinTTL] to [core.MaxTTL]. It bounds how long the scopes
-	// of a dead leader wait for a successor. The default is [core.DefaultTTL]. In direct mode it is 4 s, and
+	// of a dead leader wait for a successor. The default is [core.DefaultTTL] with RaiseTTL. In direct mode it is 4 s, and
 	// [core.DirectJobTTL] for jobs. It can be up to [core.MaxDirectTTL] there, or [core.MaxJobTTL] if the client runs only jobs.
 	TTL time.Duration
 	// RaiseTTL makes TTL a minimum. If the first node that answers needs a longer TTL for a healthy leader to outlast
@@ -93,8 +93,8 @@ type Options struct {
 	// the margin; see [Withhold].
 	Margin time.Duration
 	// Grace limits how long a function may keep its scope after its context has ended. A successor then starts beside it.
-	// By default the successor waits until the function returns, as long as the lease is renewed. The default is 30 s only with
-	// [Scope.LimitStop], as in package shards, and after OpenTimeout, [Progress] or [Job.MaxRunTime] was exceeded.
+	// By default the successor waits until the function returns, as long as the lease is renewed. The default is 30 s only
+	// after OpenTimeout, [Progress] or [Job.MaxRunTime] was exceeded.
 	Grace time.Duration
 	// Prepare loads what the function of [Client.Run] will need, before this process takes a scope over from the
 	// live leader that t names. That leader is asked to stop only after Prepare has returned nil. After an error
@@ -155,7 +155,9 @@ func (o Options) complete() Options {
 	}
 	o.labelCapacity()
 	o.labelPrepareTimeout()
-	o.TTL = cmp.Or(o.TTL, core.DefaultTTL)
+	if o.TTL == 0 {
+		o.TTL, o.RaiseTTL = core.DefaultTTL, true
+	}
 	o.Margin = cmp.Or(o.Margin, o.TTL/10)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	o.replaceWildcard(net.InterfaceAddrs)
