@@ -78,7 +78,8 @@ func Run(ctx context.Context, scope string, f func(ctx context.Context, t Token)
 //
 // It returns false and nil if a run with the key has succeeded, and true and the error of f if this process
 // ran it. If f fails or its process dies, another caller runs it under a higher fencing token. A process that
-// dies after the work and before the cluster has recorded it therefore causes a second run.
+// dies after the work and before the cluster has recorded it therefore causes a second run. A run that was
+// told to stop has failed even if f returns nil, unless f has called [MarkFinished].
 // [client.Client.Once] has the details. Once finds the cluster as [Run] does.
 func Once(ctx context.Context, scope, key string, f func(ctx context.Context, t Token) error) (ran bool, err error) {
 	return withClient(func(c *client.Client) (bool, error) { return c.Once(ctx, client.Scope{ID: scope}, key, f) })
@@ -89,6 +90,10 @@ func Once(ctx context.Context, scope, key string, f func(ctx context.Context, t 
 func OncePer(ctx context.Context, scope string, period time.Duration, f func(ctx context.Context, t Token) error) (ran bool, err error) {
 	return withClient(func(c *client.Client) (bool, error) { return c.OncePer(ctx, client.Scope{ID: scope}, period, f) })
 }
+
+// MarkFinished says that the work of [Once] or [OncePer] is complete, so that it counts even if the function was told to stop.
+// Call it with the function's context, before the function returns nil.
+func MarkFinished(ctx context.Context) { client.MarkFinished(ctx) }
 
 // Leader returns the token of a scope's current leader, or false if it has none. It finds the cluster as [Run] does, and needs
 // only a credential for reading. Each call connects again, so use [client.Client.Leader] for frequent calls, and in direct mode.

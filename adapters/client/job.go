@@ -108,15 +108,17 @@ func JobRunOf(ctx context.Context) (JobRun, bool) {
 //   - If the key was completed before or meanwhile, RunJob returns false and nil.
 //   - If f was called, RunJob returns true and the error of f. After an error, a process that is waiting or
 //     comes later runs the key under a higher fencing token. One call never calls f twice.
+//   - If f returned nil after it was told to stop, the run has failed, because f may have stopped early. RunJob returns true
+//     and an error that wraps the cause. That does not apply if f has called [MarkFinished], or if it cannot have noticed
+//     the stop: it has neither used its context nor asked whether it leads, and ctx has not ended.
 //   - If f succeeded and the cluster did not confirm that within a minute, or within the TTL if that is longer, RunJob
 //     returns true and [ErrNotRecorded].
 //   - Otherwise it returns false and the cause of ctx, a refusal, [ErrSuperseded], [ErrNoAttemptsLeft], [ErrHistoryLost],
 //     [ErrBusy] or [ErrClosed].
 //
 // The context of f is the same as in [Client.Run], and [JobRunOf] reads the key from it. Rebalancing and priorities never
-// end it. The function must return an error if it stops early, because nil means that the work is done. If the process dies
-// after the work and before the record, the work runs again. The cluster remembers the latest [core.MaxJobKeys] keys of
-// a scope.
+// end it. If the process dies after the work and before the record, the work runs again. The cluster remembers the latest
+// [core.MaxJobKeys] keys of a scope.
 //
 // Concurrent calls on one client for the same scope take turns, by priority and then by order of arrival. Once ctx has ended,
 // RunJob returns within 0.2 s, unless f is running or its success is being recorded.

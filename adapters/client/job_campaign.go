@@ -50,7 +50,8 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*controlpb.BeginR
 		Key: j.run.Key, Period: j.period, Schedule: j.schedule, MaxAttempts: uint32(j.Attempts), Since: j.since.Load(),
 		MaxRunTime: ifPositive(j.MaxRunTime), OverdueAfter: ifPositive(j.OverdueAfter),
 	}
-	answer, err := controlpb.NewLeadershipJobServiceClient(js.service).BeginRun(ctx, request)
+	inner := ctx.Value(leaseKey{}).(*leaseContext).Context // a use of ctx would count as one by the function
+	answer, err := controlpb.NewLeadershipJobServiceClient(js.service).BeginRun(inner, request)
 	allowed, over := err == nil && !answer.GetCompleted(), ctx.Err() != nil
 	js.mu.Lock()
 	defer js.mu.Unlock()

@@ -25,6 +25,8 @@ type leaseContext struct {
 	job             *JobRun       // set before the function of a job is called
 	lost            chan struct{} // closed when held becomes false
 	toldStuck       atomic.Bool   // Options.OnStuck was called
+	informed        atomic.Bool   // the function has seen the leadership end, or has a channel that tells it
+	finished        atomic.Bool   // see MarkFinished
 
 	// Guarded by mu.
 	held     bool                // to be given up when the function returns
@@ -97,7 +99,17 @@ func (l *leaseContext) Err() error {
 	if l.Context.Err() == nil && l.holder.lapsed() {
 		l.end(ErrLeaseLapsed)
 	}
-	return l.Context.Err()
+	err := l.Context.Err()
+	if err != nil {
+		l.informed.Store(true)
+	}
+	return err
+}
+
+// Done is also called for every context that is derived from this one.
+func (l *leaseContext) Done() <-chan struct{} {
+	l.informed.Store(true)
+	return l.Context.Done()
 }
 
 type leaseKey struct{}

@@ -15,6 +15,9 @@ import (
 // must not repeat. If this process dies inside f, an undeclared scope alerts for an hour, and after that only while somebody
 // waits for it.
 //
+// If f returns nil after the lease has lapsed or was taken away, Lock returns an error that wraps [ErrNotLeading], and
+// [ErrLeaseLapsed] or [ErrTaken], because another process may have entered. A handover that was only requested is no error.
+//
 // If f was not called, Lock returns the cause of ctx, a refusal, or [ErrClosed]. With [Scope.NoWait] it returns [ErrBusy] instead of
 // waiting for another holder or the end of a cordon, and a refusal instead of waiting at a limit on sessions.
 //

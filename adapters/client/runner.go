@@ -131,6 +131,11 @@ func (rn *runner) holds(scope string) (Token, bool) {
 			return h.dated(t, now), true
 		}
 	}
+	for _, r := range rn.runs {
+		if l := r.calls[scope]; l != nil {
+			l.informed.Store(true)
+		}
+	}
 	return Token{}, false
 }
 

@@ -22,6 +22,7 @@ func Withhold(ctx context.Context) <-chan struct{} {
 		close(lost)
 		return lost
 	}
+	l.informed.Store(true)
 	l.runner.mu.Lock()
 	defer l.runner.mu.Unlock()
 	l.withheld = l.withheld || l.held

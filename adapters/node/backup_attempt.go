@@ -111,6 +111,7 @@ func (n *Node) takeBackup(ctx context.Context, _ client.Token) error {
 	n.logger.Info("taking a backup")
 	switch err, cause := n.env.Backup(ctx), context.Cause(ctx); {
 	case err == nil:
+		client.MarkFinished(ctx)
 		n.logger.Info("backup completed", "took", time.Since(began))
 		return nil
 	case cause == nil:

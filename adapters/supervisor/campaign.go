@@ -48,6 +48,7 @@ func (j *Job) campaign(ctx context.Context) *campaign {
 
 // hold is the function that the client calls while this process leads.
 func (c *campaign) hold(ctx context.Context, t client.Token) (err error) {
+	client.MarkFinished(ctx) // the job decides whether a stop has reached the command
 	select {
 	case c.elected <- election{ctx, t, client.Withhold(ctx)}:
 		<-c.ended

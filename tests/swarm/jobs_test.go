@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -232,6 +233,7 @@ func (p *proc) runJob(c *client.Client, k task) {
 	if k.timeout > 0 {
 		timer.Reset(k.timeout)
 	}
+	var unsaid error // why a function has stopped that returns nil all the same
 	ran, err := k.callWith(ctx, c, func(ctx context.Context, token client.Token) (err error) {
 		timer.Stop()
 		t := p.enter(ctx, token)
@@ -239,20 +241,27 @@ func (p *proc) runJob(c *client.Client, k task) {
 		p.w.with(func() { t.durable = j.durable; t.belongsTo(k) })
 		run, _ := client.JobRunOf(ctx)
 		over := p.w.works(j, run.PeriodStart, run.Attempt)
-		defer func() { over(err == nil) }()
+		defer func() { over(err == nil && unsaid == nil) }()
 		if done := t.work(k.takes); k.deaf {
 			time.Sleep(t.from + k.takes - p.w.now())
 		} else if !done {
 			t.useMargin()
-			if cause := context.Cause(ctx); errors.Is(cause, client.ErrRunTooLong) {
-				return cause
+			if err = context.Cause(ctx); !errors.Is(err, client.ErrRunTooLong) {
+				err = fmt.Errorf("%w: %w", errStopped, err)
 			}
-			return fmt.Errorf("%w: %w", errStopped, context.Cause(ctx))
+			if lost := errors.Is(err, client.ErrLeaseLapsed) || errors.Is(err, client.ErrTaken); (lost || !k.lock) && token.Fence%2 == 0 {
+				unsaid, err = err, nil
+			}
+			return err
 		}
 		if k.fails {
 			return errWork
 		}
+		client.MarkFinished(ctx)
 		return nil
 	})
+	if err != nil {
+		err = cmp.Or(unsaid, err)
+	}
 	p.w.answers(j, ran, err)
 }
