@@ -149,8 +149,10 @@ class SlowWorkTest(SetCase):
     def test_a_handover_waits_for_a_slow_call_so_that_lost_can_save(self) -> None:
         first, second = self.owning("a", linger=0), self.worker("b")
         self.await_campaign(second)
-        with first.shards.serving("k"):
+        with first.shards.serving("k") as lease:
             self.transfer(second)
+            self.assertFalse(lease.sleep())
+            lease._tenure.ended_at -= 86_400  # as if the call had gone on for a day
             self.assert_reported_and_kept(first)
         until(lambda: second.shards.owns("k"), "the successor")
         self.assertEqual(first.events[1:], [("lost", 0, True)])
