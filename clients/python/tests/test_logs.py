@@ -54,11 +54,11 @@ class LogTest(ClusterCase):
             print(file=program.process.stdin, flush=True)  # the work returns as soon as the process continues
             program.process.send_signal(signal.SIGCONT)
         for scope, program in programs.items():
-            self.assertEqual(program.wait(), 0, program.output)
+            self.assertEqual(program.wait(), int(scope.endswith("/0")), program.output)  # the lock raises LeaseEnded
             self.assertEqual(program.output.count(f"lost the lease of {scope} under fencing token"), 1, program.output)
 
     def test_an_eviction_is_logged_while_the_block_still_runs(self) -> None:
-        with leadership.lead(self.scope, ttl=LONG_TTL):
+        with self.assertRaises(leadership.LeaseEnded), leadership.lead(self.scope, ttl=LONG_TTL):
             self.evict()
             until(lambda: self.records("lost the lease of"))
         self.assertEqual([record.levelname for record in self.records("lost the lease of")], ["WARNING"])

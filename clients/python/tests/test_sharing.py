@@ -96,7 +96,12 @@ class SharingTest(SharingCase):
         self.assertEqual((fences, len(set(fences))), (sorted(fences), 10))
 
     def test_a_stuck_call_loses_only_its_own_scope(self) -> None:
-        with self.assertLogs("leadership"), self.lock("/other") as other, self.lock() as stuck:
+        with (
+            self.assertLogs("leadership"),
+            self.lock("/other") as other,
+            self.assertRaises(leadership.LeaseEnded),
+            self.lock() as stuck,
+        ):
             self.cluster.call("transfer", {"scope": self.scope, "within": "0s"})
             with self.lock() as successor:
                 self.assertEqual((stuck.held(), successor.held(), other.held()), (False, True, True))
