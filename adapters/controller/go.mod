@@ -6,7 +6,7 @@ replace github.com/omnirelay/leadership => ../..
 
 require (
 	github.com/go-logr/logr v1.4.4
-	github.com/omnirelay/leadership v1.1.0
+	github.com/omnirelay/leadership v1.2.0
 	k8s.io/apimachinery v0.37.4
 	k8s.io/client-go v0.37.4
 	sigs.k8s.io/controller-runtime v0.25.3

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -51,6 +52,16 @@ func (r release) hasPlacement() bool { return r.hasJobs() && r.protocol >= 5 }
 // hasRequireFence reports whether the SQL guard had the argument require_fence.
 func (r release) hasRequireFence() bool { return r.hasJobs() && r.protocol >= 6 }
 
+// requiresFenceByDefault reports whether require_fence was true for a table that the release guarded for the first time.
+func (r release) requiresFenceByDefault() bool { return r.atLeast("1.1") }
+
+// hasScheduledBackups reports whether the nodes had the setting backup.
+func (r release) hasScheduledBackups() bool { return r.atLeast("1.1") }
+
+func (r release) atLeast(version string) bool {
+	return slices.Index(releases, r) >= slices.IndexFunc(releases, func(other release) bool { return other.name == version })
+}
+
 func anyRelease(release) bool { return true }
 
 // eachRelease runs check in parallel for the selected releases.
@@ -79,6 +90,8 @@ const (
 	guardsFixture fixture = "-guards.tar.xz"
 	// schemasFixture holds the checksums of the SQL migrations and the field numbers of stored messages.
 	schemasFixture fixture = "-schemas.tar.xz"
+	// backupsFixture holds the directory in which a node has kept its scheduled backups.
+	backupsFixture fixture = "-backups.tar.xz"
 	// auditFixture, of 0.2, holds a data directory whose audit file has more records than the registry keeps.
 	auditFixture fixture = "-audit.tar.xz"
 	// historiesFixture, of 0.1, holds random histories of every kind of command, each in a raft.db.

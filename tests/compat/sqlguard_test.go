@@ -110,6 +110,10 @@ func wantGuarded(t *testing.T, r release, db *sql.DB, when string) {
 		writes["UPDATE required SET balance = 1, fence = 7"] = "LD003"
 		writes[asLeader("billing/eu", 8, "UPDATE required SET balance = 1")] = ""
 	}
+	if r.requiresFenceByDefault() {
+		writes["UPDATE by_columns SET balance = 1"] = "LD004"
+		writes["UPDATE by_position SET balance = 1"] = "LD004"
+	}
 	for write, want := range writes {
 		var refusal *pgconn.PgError
 		_, err := db.ExecContext(t.Context(), write)

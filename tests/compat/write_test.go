@@ -27,6 +27,7 @@ func TestWriteFixtures(t *testing.T) {
 	}
 	for f, write := range map[fixture]func(t *testing.T, dir string){
 		mainFixture: writeMain, storesFixture: writeStores, guardsFixture: writeGuards, schemasFixture: writeSchemas,
+		backupsFixture: writeBackups,
 	} {
 		path := lastRelease().path(f)
 		t.Run(filepath.Base(path), func(t *testing.T) {
@@ -151,6 +152,14 @@ func writeGuards(t *testing.T, dir string) {
 	for _, server := range []*storeserver.Server{postgres, redis} {
 		dumpStore(t, server, filepath.Join(dir, guardsDump(server.Kind())))
 	}
+}
+
+func writeBackups(t *testing.T, dir string) {
+	c := newCluster(t, 1, backupsIn(dir))
+	c.start(released)
+	c.declare(backedUpScope)
+	awaitNewBackup(t, dir)
+	c.stop(c.Nodes[0])
 }
 
 func writeSchemas(t *testing.T, dir string) {

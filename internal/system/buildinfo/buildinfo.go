@@ -8,7 +8,7 @@ import (
 )
 
 // Number is the version of this source code. Its release is tagged "v" + Number. ci/release reads this line.
-const Number = "1.1.0"
+const Number = "1.2.0"
 
 const module = "github.com/omnirelay/leadership"
 
