@@ -15,7 +15,8 @@
 // TestFaults uses the same builds to run the clients under faults; see docs/internals/checks.md.
 //
 // With -short, the tests still open every fixture and compare its contents. They then continue the stored work of a cluster on an
-// external store only for the last release, and share a registry in direct mode only on PostgreSQL.
+// external store only for the last release, share a registry in direct mode only on PostgreSQL, and leave out the demo and the
+// example controller.
 package compat_test
 
 import (

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -17,6 +18,7 @@ type script struct {
 	text          string
 	before, after string // what the block leaves out
 	output        string // a regular expression; empty: the script must end by itself, with exit code 0
+	worker        bool   // it serves the set "orders", and output must match its answer to an order
 	onCluster     bool   // otherwise DATABASE_URL names a store in memory
 	namesOnly     bool   // the block needs another library, so only its names from our package are looked up
 }
@@ -34,7 +36,7 @@ var pythonScripts = []script{
 		before: "async def consume(lease): leading.set(); await asyncio.sleep(60)",
 		after:  "async def main():\n global leading; leading = asyncio.Event()\n async with lifespan(None): await leading.wait()\nasyncio.run(main())",
 	},
-	{text: "def scope_of(key", onCluster: true, after: "serve('127.0.0.1:1')", output: "owning shard/orders/0000"},
+	{text: "leadership.Shards(", worker: true, onCluster: true, before: "import sys; sys.argv.append('0')", output: `^served under fence \d`},
 	{text: "WSGIGuard(", namesOnly: true}, // It would write to /var/lib; see testdata/marks.
 	{text: "apscheduler", namesOnly: true},
 	{text: "sqlalchemy", namesOnly: true},
@@ -52,8 +54,8 @@ var nodeScripts = []script{
 		text: "'billing/monthly'", onCluster: true, output: `billing \d`,
 		before: "import { oncePer } from '@omnirelay/leadership'\nconst bill = (start, fence) => console.log('billing', start.getTime(), fence)",
 	},
-	{text: "function scopeOf", onCluster: true, after: "await serve('127.0.0.1:1')", output: "owning shard/orders/0000"},
-	{text: "from 'express'", namesOnly: true},
+	{text: "new Shards(", worker: true, onCluster: true, output: `^order \d+\.1$`},
+	{text: "new Guard("},
 	{text: "fenced(pool", namesOnly: true},
 }
 
@@ -64,7 +66,13 @@ var ourNames = regexp.MustCompile(`(?m)^(import|from) .*\bleadership\b.*|\bleade
 func TestScriptsOfTheManual(t *testing.T) {
 	t.Parallel()
 	for language, scripts := range map[string][]script{"python": pythonScripts, "js": nodeScripts} {
-		for _, b := range blocksOf(t, language) {
+		blocks := blocksOf(t, language)
+		for _, s := range scripts {
+			if !slices.ContainsFunc(blocks, func(b block) bool { return strings.Contains(b.code, s.text) }) {
+				t.Errorf("no %s block contains %q; remove that script from this file", language, s.text)
+			}
+		}
+		for _, b := range blocks {
 			i := slices.IndexFunc(scripts, func(s script) bool { return strings.Contains(b.code, s.text) })
 			if i < 0 {
 				t.Errorf("say in this file how to run this block of %s:\n%s", b.page, b.code)
@@ -83,9 +91,9 @@ func (s script) run(t *testing.T, language, code string) {
 		code = strings.Join(ourNames.FindAllString(code, -1), "\n")
 	}
 	dir, env := t.TempDir(), []string{"DATABASE_URL=memory://manual"}
+	var c *cluster
 	if s.onCluster {
-		c := startNode(t)
-		c.declare("shard/orders/0000")
+		c = startNode(t)
 		env = c.variables()
 	}
 	line := []string{interpreter(), "-u", filepath.Join(dir, "script.py")}
@@ -95,12 +103,28 @@ func (s script) run(t *testing.T, language, code string) {
 		line = []string{"node", "--no-warnings", filepath.Join(dir, "script.mjs")}
 		must(t, os.MkdirAll(filepath.Join(dir, "node_modules/@omnirelay"), 0o700))
 		must(t, os.Symlink(today.nodePackage(t), filepath.Join(dir, "node_modules/@omnirelay/leadership")))
+		must(t, os.Symlink(filepath.Join(today.nodeTools(t), "node_modules/express"), filepath.Join(dir, "node_modules/express")))
 	}
 	writeFile(t, line[2], s.before+"\n"+code+"\n"+s.after+"\n")
 	process := startProgram(t, append(env, "OMNIRELAY_PROGRAM="+today.program(t, "omnirelay")), line...)
-	if s.output != "" {
+	switch {
+	case s.worker:
+		awaitOrder(t, "http://"+c.awaitAddress("shard/orders/0000")+"/alice", s.output)
+		process.Signal(syscall.SIGTERM)
+	case s.output != "":
 		process.awaitMatch(s.output)
-	} else if process.awaitExit() != 0 {
+		return
+	}
+	if process.awaitExit() != 0 {
 		t.Errorf("the script failed:\n%s", process.said())
 	}
+}
+
+// awaitAddress waits until a scope has a leader, and returns the address that the leader has published.
+func (c *cluster) awaitAddress(scope string) string {
+	c.t.Helper()
+	c.awaitLed(scope)
+	leaders, err := c.Nodes[0].Leaders()
+	must(c.t, err)
+	return leaders.ByScope[scope].Address
 }

@@ -93,10 +93,11 @@ func writeManualModule(t *testing.T, dir string) {
 	for _, b := range blocks {
 		switch {
 		case strings.Contains(files, b.code): // the page quotes one of the files
-		case !strings.Contains(b.code, "package main\n"):
-			t.Errorf("add this block of %s to testdata/manual/fragments.go.tmpl:\n%s", b.page, b.code)
-		case strings.Contains(b.code, module): // Other programs use only Kubernetes' client; see tests/kubernetes.
+		case strings.Contains(b.code, "&rest.Config{") && !strings.Contains(b.code, module): // only Kubernetes' client; see tests/kubernetes
+		case strings.Contains(b.code, "package main\n"):
 			add(path.Join("pages", strings.TrimSuffix(path.Base(b.page), ".md"), "main.go"), b.code)
+		default:
+			t.Errorf("add this block of %s to testdata/manual/fragments.go.tmpl:\n%s", b.page, b.code)
 		}
 	}
 }
@@ -176,10 +177,16 @@ func runOnCluster(output string) func(t *testing.T, program string) {
 }
 
 func runOrders(t *testing.T, program string) {
-	url := startProgram(t, startNode(t).variables(), program).awaitLine("curl -X POST ")
-	harness.Await(t, patience, "an order gets a number", func() error {
+	awaitOrder(t, startProgram(t, startNode(t).variables(), program).awaitLine("curl -X POST "), "^order ")
+}
+
+// awaitOrder posts to a worker until its answer matches a regular expression.
+func awaitOrder(t *testing.T, url, pattern string) {
+	t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	harness.Await(t, patience, "an order is served", func() error {
 		answer, err := harness.Ask(http.DefaultClient, patience, http.MethodPost, url, nil, nil)
-		if err == nil && !strings.HasPrefix(string(answer.Body), "order ") {
+		if err == nil && !wanted.Match(answer.Body) {
 			err = fmt.Errorf("status %d: %s", answer.Status, answer.Body)
 		}
 		return err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -79,6 +80,18 @@ func (s *source) nodePackage(t *testing.T) string {
 		})
 	})
 	return filepath.Join(built, "package")
+}
+
+// nodeTools returns the directory whose node_modules holds the frameworks that the Node.js package is tested with.
+func (s *source) nodeTools(t *testing.T) string {
+	t.Helper()
+	return s.once(t, "node-tools", func(path string) error {
+		dir, err := run(s.dir, "ci/clients-node", "tools")
+		if err != nil {
+			return err
+		}
+		return os.Symlink(strings.TrimSpace(dir), path)
+	})
 }
 
 // writeOverlay writes a file for go build -overlay. The keys of files are the paths at which the values appear.
