@@ -98,6 +98,7 @@ export class NodeAgent {
     const { ttl, url, secureContext } = this, host = url.hostname.replace(/^\[|\]$/g, ''), shortWait = Math.ceil(ttl / 8)
     const options = {
       host, port: Number(url.port || 443), lookup: lookupFor(ttl), secureContext, session: this.#session, onread,
+      rejectUnauthorized: true, // NODE_TLS_REJECT_UNAUTHORIZED=0 changes the default, and is meant for other libraries
       ...!isIP(host) && { servername: host },
     }
     if (shortWait >= getDefaultAutoSelectFamilyAttemptTimeout()) return connect(options)

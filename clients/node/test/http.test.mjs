@@ -8,7 +8,7 @@ import { json, text } from 'node:stream/consumers'
 import { it } from 'node:test'
 import { createSecureContext } from 'node:tls'
 import { cluster } from './cluster.mjs'
-import { deferred, until } from './support.mjs'
+import { deferred, script, until } from './support.mjs'
 
 const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
 const [{ NodeAgent }, { readJson }, { ResponseParser }] = await Promise.all(['agent.js', 'answer.js', 'response.js'].map(internal))
@@ -103,6 +103,19 @@ export default function () {
     await assert.rejects((await serve(t, assert.fail, { trusted: false })).send({}), /certificate/)
     if (process.platform !== 'linux') return
     await assert.rejects((await serve(t, assert.fail, { host: '127.0.0.2' })).send({}), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' })
+  })
+
+  it('verifies a node in spite of NODE_TLS_REJECT_UNAUTHORIZED=0', async t => {
+    const cases = [['127.0.0.1', undefined, /unable to verify|self.signed/], ['127.0.0.2', cluster.ca, /altnames/]]
+    for (const [host, ca, reason] of cases.slice(0, process.platform === 'linux' ? 2 : 1)) {
+      const { server } = await serve(t, (_, response) => response.end('{}'), { host })
+      const options = JSON.stringify({ endpoints: [`https://${host}:${server.address().port}`], ca, bearer: 'secret' })
+      const child = script(`process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
+        const say = outcome => console.log('outcome', String(outcome))
+        await leadership.leader('a', { ...${options}, log: say }).then(say, say)`)
+      assert.match(await child.line('outcome'), reason)
+      child.kill()
+    }
   })
 
   it('connects again after a server has closed an idle connection, or has written to it', async t => {
