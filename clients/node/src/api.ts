@@ -84,7 +84,7 @@ export interface KeyAnswer {
 
 export interface TakeRequest {
   lock?: boolean
-  open: object
+  open: object | undefined
   [field: string]: unknown
 }
 

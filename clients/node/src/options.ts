@@ -31,8 +31,8 @@ export interface ClientOptions {
   /** This process's relative share of scopes when they are balanced, from 1 to 1,000. */
   weight?: number | undefined
   /**
-   * How long a session lasts without a keepalive: from 100 ms to an hour, and 5 s by default.
-   * In direct mode it is 1 s to a minute, and 4 s by default. There a job may set up to ten minutes, and by default can get a longer lease.
+   * How long a session lasts without a keepalive: from 100 ms to an hour. The default is 4 s, or the cluster's safe TTL if that is longer.
+   * In direct mode it is 1 s to a minute. There a job may set up to ten minutes, and by default can get a longer lease.
    */
   ttl?: number | undefined
   /**

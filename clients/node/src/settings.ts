@@ -1,6 +1,7 @@
 import { randomUUID, X509Certificate } from 'node:crypto'
 import { hostname } from 'node:os'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import type { Opened } from './api.js'
 import { readCluster, type Cluster } from './cluster.js'
 import { messageOf } from './errors.js'
 import { checkPem, readText } from './input-files.js'
@@ -8,8 +9,8 @@ import { safeLog, type Log } from './log.js'
 import { prefetch } from './lookup.js'
 import type { ClientOptions } from './options.js'
 import { masked } from './secrets.js'
-import { chooseStore, type Store } from './store.js'
-import { checkDuration } from './time.js'
+import { chooseStore, defaultTtl, type Store } from './store.js'
+import { checkDuration, fromDuration } from './time.js'
 import { tokenFrom } from './token.js'
 import { exitLabel, Witness } from './witness.js'
 
@@ -23,7 +24,8 @@ interface Credentials {
 }
 
 const bearerIds = new WeakMap<object, string>()
-let warnedOfRegistry = false
+const safeTtls = new Map<string, number>() // by a cluster's URLs, its first report; later ones vary with the round trips
+let warnedOfRegistry = false, warnedOfTtl = false // once per process, because each call may have its own client
 let latest: { files: string, credentials: Credentials } | undefined // parsing them costs more than a job
 
 /** A client's options, checked and with their defaults. */
@@ -31,7 +33,6 @@ export class Settings {
   /** It is undefined for a cluster. */
   readonly store: Store | undefined
   readonly urls: URL[]
-  readonly ttl: number
   /** Whether the user has chosen the TTL. */
   readonly fixedTtl: boolean
   readonly grace: number | undefined
@@ -45,6 +46,8 @@ export class Settings {
   readonly lack: string | undefined
   /** Whether a node has accepted the credential. */
   accepted = false
+  readonly #ttl: number
+  readonly #cluster: string
   readonly #options: ClientOptions
   readonly #files: Pick<Cluster, 'ca' | 'cert' | 'key'>
   readonly #witnessed: boolean
@@ -54,13 +57,14 @@ export class Settings {
     this.#options = { ...options }
     this.log = safeLog(options.log)
     this.store = chooseStore(options, this.log)
-    this.ttl = this.store?.ttl ?? checkDuration('ttl', options.ttl ?? 5000, 100, 3_600_000)
-    this.fixedTtl = options.ttl !== undefined
+    this.#ttl = this.store?.ttl ?? checkDuration('ttl', options.ttl ?? defaultTtl, 100, 3_600_000)
+    this.fixedTtl = typeof options.ttl === 'number'
     const grace = options.grace ?? undefined
     this.grace = grace === undefined ? undefined : checkDuration('grace', grace, 0)
     this.process = processName(options.process)
     const cluster: Cluster = this.store || options.endpoints && !options.cluster ? { endpoints: [] } : readCluster(options.cluster)
     this.urls = this.store ? [new URL('http://child')] : parseEndpoints(options.endpoints ?? cluster.endpoints)
+    this.#cluster = this.urls.join(' ')
     const hasOwn = Boolean(options.cert || options.key || options.bearer || options.tokenFile)
     const { cert, key, tokenFile } = hasOwn ? options : cluster
     this.lack = hasOwn ? undefined : cluster.lack
@@ -73,7 +77,8 @@ export class Settings {
     const { bearer, member, labels, address, weight } = options
     if (typeof bearer === 'function' && !bearerIds.has(bearer)) bearerIds.set(bearer, randomUUID())
     const credential = [this.#files, tokenFile, typeof bearer === 'function' ? bearerIds.get(bearer) : bearer]
-    this.key = JSON.stringify([this.store, this.urls, credential, this.ttl, member, this.process, labels, address, weight, witness])
+    const ttl = this.store?.ttl ?? options.ttl
+    this.key = JSON.stringify([this.store, this.urls, credential, ttl, member, this.process, labels, address, weight, witness])
     if (this.store) return
     if (options.registry !== undefined) {
       throw new TypeError('registry names a registry in a store, but this call uses a cluster; pass store too, or leave it out')
@@ -89,6 +94,26 @@ export class Settings {
     }
     this.#credentials = namingOrigin(hasOwn && options.ca ? undefined : cluster.path, () => this.#readCredentials())
     for (const url of this.urls) prefetch(url.hostname)
+  }
+
+  /** Unless the user has chosen it, it is at least the cluster's safe TTL, once that is known. */
+  get ttl(): number {
+    return this.fixedTtl ? this.#ttl : Math.max(this.#ttl, safeTtls.get(this.#cluster) ?? 0)
+  }
+
+  /** Whether the TTL may yet be raised. Nodes report the safe TTL only when they open a session, so that one must lead nothing. */
+  get awaitsSafeTtl(): boolean {
+    return !this.fixedTtl && !this.store && !safeTtls.has(this.#cluster)
+  }
+
+  /** Notes what a node calls safe, and logs if the user's TTL is shorter. */
+  noteSafeTtl({ safeTtl }: Opened): void {
+    const safe = Math.round(fromDuration(safeTtl ?? '0s'))
+    if (!safeTtls.has(this.#cluster)) safeTtls.set(this.#cluster, safe)
+    if (!this.fixedTtl || this.ttl >= safe || warnedOfTtl) return
+    warnedOfTtl = true
+    this.log('the TTL is too short for this cluster: the loss of a node can cost this member its scopes; ' +
+      `raise ttl from ${this.ttl} to at least ${safe}`)
   }
 
   get certFile(): string | undefined {

@@ -6,7 +6,8 @@ import { findProgram } from './program.js'
 import { masked } from './secrets.js'
 import { checkDuration } from './time.js'
 
-const defaultTtl = 4000, minTtl = 1000, maxTtl = 60_000, maxJobTtl = 600_000 // as in core/limits.go
+export const defaultTtl = 4000
+const minTtl = 1000, maxTtl = 60_000, maxJobTtl = 600_000 // as in core/limits.go
 const maxUrl = 8192
 
 let warned = false, warnedOfMemory = false

@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import * as leadership from '@omnirelay/leadership'
-import { candidates, cluster } from './cluster.mjs'
+import { api, candidates, cluster } from './cluster.mjs'
 import { program, script, ttl } from './support.mjs'
 
 // The witness accepts connections in order, so once it has answered a new one, it knows the earlier ones.
@@ -42,6 +42,34 @@ export default function () {
     assert.equal(await child.exited, 0, child.said)
     assert.equal(child.said.match(/the TTL is too short/g)?.length, 1, child.said)
     assert.match(child.said, /^leadership: the TTL is too short .* from 3000 to at least 4\d{3}$/m)
+  })
+
+  // The store of this cluster makes its safe TTL longer than 4 s. Each call is the first of its process.
+  for (const [name, call] of Object.entries({
+    run: 'run(scope, work, options)', lead: 'lead(scope, work, options)', once: `once(scope, 'k', work, { ...options, attempts: 1 })`,
+    shards: 'run({ gained: (_, lease) => work(lease) })',
+  })) it(`${name} raises an unset TTL to the safe one before its first election, and keeps one that is set`, async () => {
+    for (const [own, expected] of [[{}, /^4(?!000)\d{3}$/], [{ ttl: 4000 }, /^4000$/]]) {
+      const process = `safe-${name}-${own.ttl}`, child = script(`
+        const scope = '${process}', options = { process: scope, ...${JSON.stringify(own)} }
+        const work = lease => console.log('term', lease.term) ?? lease.sleep()
+        await ${name === 'shards' ? 'new leadership.Shards(scope, 1, options)' : 'leadership'}.${call}`)
+      assert.equal(await child.line('term'), '1')
+      const { ttlMs } = (await api('sessions?linearizable=true')).sessions.findLast(session => session.process === process)
+      child.kill()
+      assert.match(String(ttlMs), expected)
+      assert.equal(child.said.includes('the TTL is too short'), 'ttl' in own)
+    }
+  })
+
+  it('opens no session to learn the safe TTL if the key is complete', async () => {
+    await leadership.once('safe/complete', 'k', () => {}, { ttl })
+    const child = script(`
+      const { Connection } = await import(new URL('connection.js', import.meta.resolve('@omnirelay/leadership')))
+      const { send } = Connection.prototype, paths = new Set()
+      Connection.prototype.send = function (call, signal) { return paths.add(call.path) && send.call(this, call, signal) }
+      console.log('outcome', (await leadership.once('safe/complete', 'k', () => {})).ran, ...paths)`)
+    assert.equal(await child.line('outcome'), 'false /control/jobs/take')
   })
 
   it('ends the lease while the event loop is blocked, and campaigns again', async () => {
