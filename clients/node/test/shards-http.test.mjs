@@ -1,6 +1,7 @@
 // The gate of a set in front of web servers, and beside workers in Go.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { it } from 'node:test'
 import express from 'express'
@@ -131,6 +132,19 @@ export default function () {
     go.stdin.end()
     await until('the drain', async () => !(await callAll()).includes('go'))
     assert.equal(await go.line('drained'), '<nil>')
+  })
+
+  it('gives each worker of the manual its own port under node:cluster', async t => {
+    writeFileSync('clustered.mjs', printed('docs/build/node.md', 'new Shards').replace(`'orders'`, `'clustered'`))
+    const primary = script(`import cluster from 'node:cluster'
+      cluster.setupPrimary({ exec: 'clustered.mjs', execArgv: [] })
+      for (let n = 0; n < 2; n++) cluster.fork()`)
+    t.after(() => primary.kill()) // its workers exit with it
+    const tokens = await until('two owners', async () => {
+      const all = (await api('leaders')).tokens.filter(token => token.scope.startsWith('shard/clustered/'))
+      return new Set(all.map(token => token.process)).size === 2 && all
+    })
+    assert.equal(new Set(tokens.map(token => token.address)).size, 2)
   })
 
   it('runs the worker of the manual', async t => {
