@@ -6,6 +6,7 @@ import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
+import { clearInterval, setInterval } from 'node:timers'
 import { Shards } from '@omnirelay/leadership'
 import { deferred, ttl, until } from '../support.mjs'
 
