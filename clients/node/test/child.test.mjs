@@ -85,9 +85,10 @@ export default function () {
         void once('single', 'k', () => console.log('ran'), { ttl: 4000, attempts: 1 })
         await lease.sleep()
         console.log('lapsed')
-      })`, { OMNIRELAY_STORE: postgres.url })
+      }).catch(error => console.log('rejected with', error.name))`, { OMNIRELAY_STORE: postgres.url })
     await app.line('locked')
     await postgres.restart(() => app.stdin.write('\n') && app.line('lapsed'))
+    assert.equal(await app.line('rejected with'), 'LeaseEnded')
     await app.line('ran')
   })
 

@@ -19,21 +19,23 @@ export default function () {
       const scope = `lost/${i}`, child = script(`
         import { readSync } from 'node:fs'
         const scope = '${scope}', stop = new AbortController()
-        await ${call} () => { console.log('inside'); readSync(0, Buffer.alloc(1)); stop.abort() }, { ttl: 3000, signal: stop.signal })`)
+        await ${call} () => { console.log('inside'); readSync(0, Buffer.alloc(1)); stop.abort() }, { ttl: 3000, signal: stop.signal })
+          .catch(error => console.log('rejected with', error.name))`)
       await child.line('inside')
       await until('the expiry', async () => !await leader(scope))
       child.stdin.end('\n')
       assert.equal(await child.exited, 0, child.said)
+      assert.equal(child.said.includes('rejected with LeaseEnded'), !call.includes('run'), child.said)
       assert.equal(child.said.split(`leadership: lost the lease of ${scope} under fencing token`).length, 2, child.said)
     }))
   })
 
   it('logs an eviction once, while the work still runs', async () => {
     const { lines, log } = recorder()
-    await lead('evicted', async () => {
+    await assert.rejects(lead('evicted', async () => {
       await api('transfer', { scope: 'evicted', within: '0s' })
       await until('the warning', () => lines.length > 0)
-    }, { ttl, log })
+    }, { ttl, log }), LeaseEnded)
     assert.match(lines.join('\n'), /^lost the lease of evicted .*$/)
   })
 

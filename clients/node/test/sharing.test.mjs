@@ -83,11 +83,11 @@ export default function () {
 
   it('a stuck call loses only its own scope', async () => {
     const options = { ttl, process: 'evicted', log() {} }
-    await lead('evicted/other', other => lead('evicted', async stuck => {
+    await lead('evicted/other', other => assert.rejects(lead('evicted', async stuck => {
       await api('transfer', { scope: 'evicted', within: '0s' })
       assert.deepEqual(await lead('evicted', next => [stuck.held(), next.held(), other.held()], options), [false, true, true])
       assert.equal((await sessionsOf('evicted')).length, 1)
-    }, options), options)
+    }, options), { name: 'LeaseEnded' }), options)
   })
 
   it('a scope that was won for a call that has left is released', async () => {
