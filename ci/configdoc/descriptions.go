@@ -64,7 +64,7 @@ var descriptions = map[string]description{
 	"leaseDuration":      {meaning: "The own member's TTL, 100ms to 1h. Use at least 300ms, to leave time for a commit. Other members choose their own.", preset: "`%v`; `15s` [with S3](../operate/stores.md#timing)"},
 	"renewalLeadTime":    {meaning: "How long before its lease expires the own member must renew it.", preset: "4/5 of `leaseDuration`"},
 	"evaluationInterval": {meaning: "The longest delay in checking a deadline.", preset: "1/20 of `leaseDuration`"},
-	"maxElectionWindow":  {meaning: "How long a scope may be leaderless before that is reported, and a request may wait for a registrar. It must cover the slowest failover; at most 1h.", preset: "`%v`; `30s` with S3"},
+	"maxElectionWindow":  {meaning: "How long a scope may be leaderless before that is reported, unless its leader's TTL needs longer, and how long a request may wait for a registrar. It must cover the slowest failover; at most 1h.", preset: "`%v`; `30s` with S3"},
 	"witnessedExits":     {meaning: "Whether the node uses and accepts [witnesses](../build/failover.md) of process exits. If false on every node, all successors wait for the lease."},
 	"electionBackoff":    {meaning: "The own member's pause before it reopens a lost session."},
 	"electionTimeout":    {meaning: "How long the registrar may be silent. A takeover typically needs half of this with raft, and up to twice this with an external store.", preset: "`%v`; `1s` with an external store, `4s` with S3"},

@@ -129,7 +129,7 @@ groups:
         expr: leadership:trouble:max{code="failover-slow"}
         labels: {severity: warning}
         annotations:
-          summary: "A failed leader in {{ $labels.job }} was not replaced within maxElectionWindow"
+          summary: "A failed leader in {{ $labels.job }} was not replaced within its election window"
           description: "Run omnirelay status to see the scope."
           ends_after: 10m
           runbook: docs/runbooks/troubles.md#failover-slow

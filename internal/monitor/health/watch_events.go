@@ -104,8 +104,8 @@ func (all *events) findings() (found []*controlpb.Finding) {
 			"check the nodes' disks and CPU, and the network between them"))
 	}
 	if e := all.lateFailover; e.recent() {
-		found = append(found, FailoverSlow.finding("", "in the last ten minutes, a failed leader of "+e.scope+" was not replaced within maxElectionWindow",
-			"run a standby, and keep the members' TTL below the window; the nodes' logs name every such scope"))
+		found = append(found, FailoverSlow.finding("", "in the last ten minutes, a failed leader of "+e.scope+" was not replaced within its election window",
+			"run a standby, and check for changes of the registrar and for slow disks; the nodes' logs name every such scope"))
 	}
 	return found
 }

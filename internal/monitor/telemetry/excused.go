@@ -1,7 +1,6 @@
 package telemetry
 
 import (
-	"cmp"
 	"log/slog"
 	"strings"
 	"time"
@@ -20,6 +19,17 @@ const startGrace = time.Minute
 // longestFailover is the longest vacancy that is timed as a failover. The next use of a dead process's lock can come days later.
 const longestFailover = time.Hour
 
+// electionTime is how long an election may take once a lease has been waited out.
+const electionTime = time.Second
+
+// extension returns by how much a leader's TTL lengthens the election window of its scope.
+func (o *Options) extension(ttl time.Duration) time.Duration {
+	return max(0, o.ClockDrift.Stretch(ttl)+electionTime-o.MaxElectionWindow)
+}
+
+// excused returns how much longer than maxElectionWindow a vacancy may last from when it was first seen.
+func (p *past) excused() time.Duration { return p.delay + max(0, p.extension-p.silent) }
+
 // leaderFailed reports whether a record ends a leadership that was not given up in order.
 func leaderFailed(r *core.Record) bool {
 	return core.EventKind(r.Kind) == core.EventExpired || core.DetailsOf(r).WorkFailed
@@ -27,7 +37,7 @@ func leaderFailed(r *core.Record) bool {
 
 // level says how serious it is that a vacancy has exceeded its window and its delay by some time.
 func (p *past) level(late time.Duration) slog.Level {
-	if p.failed || p.delay+late > startGrace {
+	if p.failed || p.excused()+late > startGrace {
 		return slog.LevelError
 	}
 	if p.fresh {
@@ -42,7 +52,7 @@ func (p *past) electorDelay(r *core.Record) time.Duration {
 	if core.EventKind(r.Kind) != core.EventExpired || !strings.HasPrefix(r.Scope, "lease/") || strings.Count(r.Scope, "/") != 2 {
 		return 0
 	}
-	return cmp.Or(p.ttl, time.Duration(r.SilentNs)) // a snapshot has no record of the election
+	return p.ttl
 }
 
 // leaderTTL returns the TTL of the session that a record elects. The record holds a fixed share of it.

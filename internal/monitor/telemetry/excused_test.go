@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -17,10 +18,11 @@ type watched struct {
 	*world
 	metrics *Metrics
 	log     bytes.Buffer
+	drift   core.Epsilon
 }
 
 func (w *watched) start(started time.Time) {
-	w.metrics = NewMetrics(Options{Logger: slog.New(slog.NewTextHandler(&w.log, nil)), View: w.View, Started: started})
+	w.metrics = NewMetrics(Options{Logger: slog.New(slog.NewTextHandler(&w.log, nil)), View: w.View, Started: started, ClockDrift: w.drift})
 	w.observe = w.metrics.Observe
 	go w.metrics.WatchWindow(w.t.Context(), 100*time.Millisecond, w.Changed)
 }
@@ -64,7 +66,7 @@ func TestTheDelaysOfElectorsAreNoBreach(t *testing.T) {
 		"taken in the window":  {lease, ttl, ttl + 4*time.Second, 0, 1},
 		"not taken":            {lease, ttl, ttl + 6*time.Second, 1, 1},
 		"expired far too late": {lease, time.Minute, 0, 1, 1},
-		"not a Lease":          {"billing", ttl, 0, 1, 1},
+		"not a Lease":          {"billing", ttl, 6 * time.Second, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -80,6 +82,49 @@ func TestTheDelaysOfElectorsAreNoBreach(t *testing.T) {
 				w.wantBreaches(tc.breaches, fmt.Sprint("mesh_leadership_election_duration_ms_count ", 1+tc.timed))
 			})
 		})
+	}
+}
+
+func TestALongTTLLengthensTheElectionWindow(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	for name, tc := range map[string]struct {
+		ttl, silent, vacant time.Duration
+		drift               core.Epsilon
+		lasting, breaches   int // before and after the next election
+	}{
+		"a short TTL in the window":  {ttl: 2 * s, silent: 4900 * ms},
+		"a short TTL beyond it":      {ttl: 2 * s, silent: 5100 * ms, breaches: 1},
+		"an ordinary failover":       {ttl: 20 * s, silent: 21 * s, vacant: 900 * ms, drift: 50},
+		"a late successor":           {ttl: 20 * s, silent: 21 * s, vacant: 1100 * ms, drift: 50, breaches: 1},
+		"a late expiry":              {ttl: 20 * s, silent: 22100 * ms, drift: 50, breaches: 1},
+		"a wider drift":              {ttl: 20 * s, silent: 22900 * ms, drift: 100},
+		"no successor":               {ttl: 20 * s, silent: 21 * s, vacant: 5300 * ms, drift: 50, lasting: 1, breaches: 1},
+		"an early end":               {ttl: 20 * s, silent: s, vacant: 20900 * ms, drift: 50},
+		"an early end, no successor": {ttl: 20 * s, silent: s, vacant: 21300 * ms, drift: 50, lasting: 1, breaches: 1},
+	} {
+		for _, sawElection := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", election seen: ", sawElection), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := &watched{world: newWorld(t), drift: tc.drift}
+					if sawElection {
+						w.start(time.Time{})
+					}
+					if w.say("activate", fmt.Sprint("open a ttl=", tc.ttl), "declare billing", "stand 1"); !sawElection {
+						w.start(time.Time{})
+					}
+					w.pass(time.Minute)
+					w.expire(1, tc.silent)
+					w.pass(tc.vacant)
+					wantLines(t, scrape(t, w.metrics), fmt.Sprint("mesh_leadership_sla_breaches_total ", tc.lasting))
+					w.say("open b ttl=1s", "stand 2")
+					w.wantBreaches(tc.breaches, fmt.Sprint("mesh_leadership_failover_breaches_total ", tc.breaches))
+
+					w.expire(2, 5100*ms) // the next leader is judged by its own TTL
+					w.say("open c", "stand 3")
+					w.wantBreaches(tc.breaches + 1)
+				})
+			})
+		}
 	}
 }
 

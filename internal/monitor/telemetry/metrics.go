@@ -51,9 +51,11 @@ type Options struct {
 	Logger *slog.Logger
 	// LeaderSeries is how many leaders, vacancies, jobs, processes and shares have series, each; 0: none.
 	LeaderSeries int
-	// MaxElectionWindow is how long a scope may be without leader; longer is a breach. 0:
+	// MaxElectionWindow is how long a scope may be without leader, unless its last leader's TTL needs more; longer is a breach. 0:
 	// core.DefaultMaxElectionWindow.
 	MaxElectionWindow time.Duration
+	// ClockDrift is the margin by which a lease is waited out.
+	ClockDrift core.Epsilon
 	// Started is when the node started. Earlier records, which it applies to catch up, are logged as replayed and are not
 	// counted. If it is zero, every record counts.
 	Started time.Time
@@ -138,8 +140,8 @@ func NewMetrics(o Options) *Metrics {
 
 func (m *Metrics) timeElections(auto promauto.Factory) {
 	buckets := []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}
-	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Vacancies longer than maxElectionWindow."))
-	m.lateFailovers = auto.NewCounter(opts("failover_breaches_total", "Vacancies longer than maxElectionWindow after a leader's failure."))
+	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Vacancies longer than the election window: maxElectionWindow, or more after a leader with a long TTL."))
+	m.lateFailovers = auto.NewCounter(opts("failover_breaches_total", "Vacancies longer than the election window after a leader's failure."))
 	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms", Buckets: buckets,
 		Help: "Time from a scope's declaration, or its leader's resignation or last sign of life, to the election."})
 	m.failover = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "failover_duration_ms", Buckets: buckets,

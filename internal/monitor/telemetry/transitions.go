@@ -60,9 +60,10 @@ type history struct {
 	wanted    map[string]bool    // some vacant scopes that are not idle; while there are no others, no idle scope needs a look
 	complete  bool               // scopes holds all vacancies that there were after so many installs of snapshots
 	installs  uint64
-	delayed   []vacancy // older than the window, but not than the window and their delay
-	starting  []vacancy // planned vacancies within startGrace, oldest first; a cold start has too many to read at every tick
-	waiting   bool      // elections wait after a restore or fence jump
+	ttls      map[uint64]time.Duration // by session, as of then, because a snapshot has no records of elections
+	delayed   []vacancy                // older than maxElectionWindow, but still excused
+	starting  []vacancy                // planned vacancies within startGrace, oldest first; a cold start has too many to read at every tick
+	waiting   bool                     // elections wait after a restore or fence jump
 	replay    replay
 	names     map[nameBudget]*rate.Limiter // see mayName
 	unnamed   unnamed                      // breaches that the current call of Observe has not named
@@ -83,6 +84,8 @@ type past struct {
 	waited       bool          // its vacancy includes the wait after a restore or fence jump
 	ttl          time.Duration // of the latest leader's lease; 0: not known
 	delay        time.Duration // from the start of its vacancy to the start of the election window
+	extension    time.Duration // of that window beyond maxElectionWindow
+	silent       time.Duration // how much of that window had passed when the vacancy began
 }
 
 func (h *history) past(scope string) *past {
@@ -110,7 +113,7 @@ func (m *Metrics) Observe(records []*core.Record) {
 		} else {
 			m.report(r)
 		}
-		h.follow(r)
+		h.follow(r, &m.o)
 	}
 	h.unnamed.flush(m)
 	h.takers = nil
@@ -143,7 +146,7 @@ func (m *Metrics) report(r *core.Record) {
 }
 
 // follow updates what is known about the scope of a record.
-func (h *history) follow(r *core.Record) {
+func (h *history) follow(r *core.Record, o *Options) {
 	switch kind := core.EventKind(r.Kind); {
 	case kind == core.EventElected:
 		p := h.past(r.Scope)
@@ -155,10 +158,14 @@ func (h *history) follow(r *core.Record) {
 	case kind == core.EventScopeUncordoned && h.scopes[r.Scope] != nil && !h.scopes[r.Scope].led:
 		h.scopes[r.Scope].failed, h.scopes[r.Scope].uncordonedNs = false, r.WallNs
 	case kind.EndsLeadership():
-		h.past(r.Scope).failed = leaderFailed(r)
-		delay := h.past(r.Scope).electorDelay(r)
+		p, silent := h.past(r.Scope), time.Duration(r.SilentNs)
+		p.failed, p.ttl = leaderFailed(r), cmp.Or(p.ttl, h.ttls[r.Session], silent)
+		delay := p.electorDelay(r)
 		// The electors chose the Lease's duration as well. Only a longer silence is this service's delay.
 		h.vacate(r.Scope, r.WallNs-max(0, r.SilentNs-int64(delay)), delay)
+		if delay == 0 { // otherwise the TTL is excused already
+			p.extension, p.silent = o.extension(p.ttl), silent
+		}
 		h.waiting = h.waiting || r.Reason == core.ReasonMoved
 	case kind == core.EventScopeRetired:
 		delete(h.scopes, r.Scope)
@@ -204,10 +211,10 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	case p.breached && !p.named: // a second line for each shard of a long queue would add to the load
 	case p.breached:
 		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
-	case timed && unled > m.o.MaxElectionWindow:
+	case timed && unled > m.o.MaxElectionWindow+p.extension:
 		m.countBreach(r.Scope, p.failed)
 		wanted := min(unled, time.Duration(r.WallNs-p.uncordonedNs))
-		if level := p.level(wanted - m.o.MaxElectionWindow); m.history.mayName(level, r.ScopeKind) {
+		if level := p.level(wanted - m.o.MaxElectionWindow - p.extension); m.history.mayName(level, r.ScopeKind) {
 			m.lines.add(level, unledTooLong, r, slog.Duration("unled", unled))
 		} else {
 			m.history.unnamed.add(level)

@@ -22,7 +22,7 @@ type vacancy struct {
 // vacate notes that a scope has no leader. Its window begins after delay.
 func (h *history) vacate(scope string, sinceNs int64, delay time.Duration) {
 	p := h.past(scope)
-	p.led, p.vacantAt, p.vacantNs, p.delay = false, time.Now(), sinceNs, delay
+	p.led, p.vacantAt, p.vacantNs, p.delay, p.silent = false, time.Now(), sinceNs, delay, 0
 	h.vacancies = append(h.vacancies, vacancy{scope: scope, of: p, since: p.vacantAt})
 }
 
@@ -38,7 +38,10 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	if h.complete && h.installs == s.SnapshotInstalls {
 		return
 	}
-	h.complete, h.installs = true, s.SnapshotInstalls
+	h.complete, h.installs, h.ttls = true, s.SnapshotInstalls, map[uint64]time.Duration{}
+	for _, session := range slices.Concat(g.State().Sessions, g.State().EndedSessions) {
+		h.ttls[session.Id] = time.Duration(session.TtlNs)
+	}
 	maps.DeleteFunc(h.scopes, func(id string, p *past) bool {
 		now, declared := g.Scope(id)
 		return !declared || now.Led != p.led
@@ -120,7 +123,7 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		due, h.vacancies = append(due, h.vacancies[0]), h.vacancies[1:]
 	}
 	for _, v := range due {
-		late := time.Since(v.since) - allowed - v.of.delay
+		late := time.Since(v.since) - allowed - v.of.excused()
 		level := v.of.level(late)
 		switch {
 		case !h.lasts(v):
@@ -169,7 +172,7 @@ func (m *Metrics) tellLingering(ctx context.Context, asked []registry.ScopeStatu
 	return now
 }
 
-// WatchWindow counts and logs every vacancy that outlasts MaxElectionWindow while it
+// WatchWindow counts and logs every vacancy that outlasts its election window while it
 // lasts, until ctx ends; one that is over by then is told with the election that ended it.
 // It counts on this process's clock from when the vacancy was first seen here, so neither
 // wall clocks nor a restart make up a breach. It also logs leaders that do not let go.
