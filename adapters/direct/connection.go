@@ -135,6 +135,16 @@ func (c *connection) probe(ctx context.Context, write *store.Renew) (r *store.Re
 	return log.Probe(ctx, write)
 }
 
+// uncompacted is [stores.Log.Uncompacted].
+func (c *connection) uncompacted(ctx context.Context) (bool, error) {
+	log, err := c.acquire(ctx, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return false, err
+	}
+	defer c.release()
+	return log.Uncompacted(ctx)
+}
+
 func (c *connection) standBy(on bool, longestPoll time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -32,6 +32,8 @@ type writes struct {
 	known    atomic.Pointer[writesVerdict] // nil before the first check
 	onChange func(refusal string)          // may be nil
 
+	uncompacted atomic.Bool // the store will refuse writes when old revisions have filled it
+
 	checking sync.Mutex // guards the rest
 	probedAt time.Time
 	probed   probeResult
@@ -46,7 +48,8 @@ type writesVerdict struct {
 }
 
 // CheckWrites finds out whether the store accepts writes, so that [Copy.View] and the copy's status report a store that does not.
-// The first check makes a test write, and takes at most twice within. A copy with [Options.Health] keeps checking by itself.
+// It also checks the store's compaction. The first check makes a test write, and takes at most three times within.
+// A copy with [Options.Health] keeps checking by itself.
 func (c *Copy) CheckWrites(ctx context.Context, within time.Duration) {
 	w := &c.writes
 	w.checking.Lock()
@@ -63,11 +66,23 @@ func (c *Copy) CheckWrites(ctx context.Context, within time.Duration) {
 		}
 		w.note(result)
 	}
+	if c.status().Ready {
+		c.checkCompaction(ctx, within)
+	}
 	now := c.judgeWrites()
 	if before := w.verdict(); w.onChange != nil && (now.outage == "") != (before.outage == "") {
 		w.onChange(now.outage)
 	}
 	w.known.Store(&now)
+}
+
+// checkCompaction keeps its last result if the store does not answer, which the status reports.
+func (c *Copy) checkCompaction(ctx context.Context, within time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if is, err := c.store.conn.uncompacted(ctx); err == nil {
+		c.writes.uncompacted.Store(is)
+	}
 }
 
 func (w *writes) note(r probeResult) {
@@ -150,9 +165,12 @@ func (c *Copy) View(f func(*registry.Registry, replica.Status)) {
 func (s source) View(f func(*registry.Registry, replica.Status)) { s.copy.View(f) }
 
 // StoreFindings is part of service.Monitor.
-func (s source) StoreFindings() []*controlpb.Finding {
+func (s source) StoreFindings() (found []*controlpb.Finding) {
 	if reason := s.copy.writes.verdict().unchecked; reason != "" {
-		return []*controlpb.Finding{health.WritesUnchecked(reason)}
+		found = append(found, health.WritesUnchecked(reason))
 	}
-	return nil
+	if s.copy.writes.uncompacted.Load() {
+		found = append(found, health.UncompactedStore())
+	}
+	return found
 }

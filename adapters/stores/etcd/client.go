@@ -65,6 +65,8 @@ type server struct {
 	token    atomic.Value       // of the user, a string
 	logins   singleflight.Group // each costs etcd a bcrypt
 
+	compactedAt atomic.Int64 // the revision at which the check of compaction last found nothing wrong
+
 	life       context.Context // ends with Close
 	end        context.CancelFunc
 	background sync.WaitGroup

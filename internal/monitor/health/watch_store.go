@@ -32,6 +32,8 @@ type storedData struct {
 	damaged    bool      // it is still there
 	replacedAt time.Time // when it ended
 
+	uncompacted bool
+
 	expiryRule string
 	expiresAt  time.Time // zero: the store has announced no deletion
 }
@@ -86,6 +88,19 @@ func (w *Watch) StoreExpires(rule string, at time.Time) {
 	w.machine.stored.expiryRule, w.machine.stored.expiresAt = rule, at
 }
 
+// StoreUncompacted notes whether the store is filling up with old revisions.
+func (w *Watch) StoreUncompacted(is bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.machine.stored.uncompacted = is
+}
+
+// UncompactedStore finds that the store is filling up with old revisions. Only etcd can be such a store.
+func UncompactedStore() *controlpb.Finding {
+	return DiskFull.finding("etcd", "etcd is not compacting its old revisions, so renewals will fill its quota, and it will then refuse the writes of all its users",
+		"start etcd with --auto-compaction-retention=1h; this trouble ends with the next compaction, or at once with `etcdctl compact REVISION`; see "+Runbook+"#"+string(DiskFull))
+}
+
 func (s *storedData) findings() (found []*controlpb.Finding) {
 	what := "the store has lost or damaged a part of the registry (" + s.damage + ")"
 	switch {
@@ -100,6 +115,9 @@ func (s *storedData) findings() (found []*controlpb.Finding) {
 			"find out what deletes or changes the store's data, such as a lifecycle rule or a cleanup job, and take a backup")
 		f.Severity = string(Warning)
 		found = append(found, f)
+	}
+	if s.uncompacted {
+		found = append(found, UncompactedStore())
 	}
 	if !s.expiresAt.IsZero() {
 		found = append(found, StoreExpires.finding("",

@@ -280,6 +280,16 @@ func (c *Cells) Addresses() []string { return c.currentClient().Addresses() }
 // MonotonicOnly returns the driver's setting.
 func (c *Cells) MonotonicOnly() bool { return c.currentClient().MonotonicOnly() }
 
+// Uncompacted asks the driver, if its server needs compaction.
+func (c *Cells) Uncompacted(ctx context.Context) (bool, error) {
+	if d, ok := c.currentClient().Driver.(interface {
+		Uncompacted(ctx context.Context) (bool, error)
+	}); ok {
+		return d.Uncompacted(ctx)
+	}
+	return false, nil
+}
+
 // Close closes all connections, which ends all calls.
 func (c *Cells) Close() (err error) {
 	c.mu.Lock()

@@ -4,7 +4,7 @@ import "github.com/omnirelay/leadership/wire/controlpb"
 
 // monitor is a [Source] that knows more about its store than its replica does, because it makes test writes.
 type monitor interface {
-	// StoreFindings returns what the test writes have shown, apart from an outage.
+	// StoreFindings returns what the checks of the store have shown, apart from an outage.
 	StoreFindings() []*controlpb.Finding
 }
 
