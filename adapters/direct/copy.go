@@ -183,7 +183,7 @@ func (c *Copy) awaitReady(ctx context.Context, onRaiseWait func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for changed, told := c.host.Changed(), false; !c.status().Ready; changed = c.host.Changed() {
-		if s := c.status(); s.AwaitsRaise && !told {
+		if s := c.status(); s.NotReadyCode == log.AwaitsRaise && !told {
 			c.logger.Warn("waiting for copies of an earlier release to stop", "error", s.NotReadyReason)
 			if told = true; onRaiseWait != nil {
 				onRaiseWait(s.NotReadyReason)
@@ -197,7 +197,7 @@ func (c *Copy) awaitReady(ctx context.Context, onRaiseWait func(string)) error {
 			return context.Cause(c.life)
 		case <-ctx.Done():
 			var reason string
-			if s := c.status(); s.AwaitsRaise {
+			if s := c.status(); s.NotReadyCode == log.AwaitsRaise {
 				reason = s.NotReadyReason
 			} else if c.contact.Loading() {
 				reason = "the store has answered, but this process is still loading the registry; allow it more time or CPU"

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 )
@@ -28,7 +29,7 @@ func (c *Copy) Upgrade(ctx context.Context) error {
 	command.RequestId, command.Actor = rand.Text(), actor("")
 	c.host.View(func(g *registry.Registry, _ replica.Status) { command.Base = g.Revision() })
 	_, err := c.host.Do(ctx, command)
-	if s := c.status(); err != nil && s.AwaitsRaise {
+	if s := c.status(); err != nil && s.NotReadyCode == log.AwaitsRaise {
 		return core.Refuse(core.CodeUnavailable, "%s", s.NotReadyReason)
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/monitor/health"
@@ -155,7 +156,7 @@ func (c *Copy) RefusedWrites() string { return c.writes.verdict().outage }
 func (c *Copy) View(f func(*registry.Registry, replica.Status)) {
 	c.host.View(func(g *registry.Registry, s replica.Status) {
 		if outage := c.RefusedWrites(); s.Ready && outage != "" {
-			s.Ready, s.NotReadyReason = false, health.WritesRefused(outage)
+			s.SetDoubt(log.WritesRefused(outage))
 		}
 		f(g, s)
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/system/backoff"
 )
@@ -74,7 +75,7 @@ func (h *Host) currentStatus() replica.Status {
 	if why := h.stall(); why != "" && h.replica.Err() == nil {
 		s.Ready, s.Registrar, s.IsRegistrar, s.TermOpen, s.Nodes, s.ElectionWait = false, 0, false, false, nil, 0
 		if !s.Recovering { // that reason has its own runbook
-			s.NotReadyReason = why
+			s.SetDoubt(log.OtherDoubt.Because(why))
 		}
 	}
 	return s

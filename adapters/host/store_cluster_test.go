@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core/coretest"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
@@ -135,7 +136,7 @@ func TestStoreThatIsDown(t *testing.T) {
 		poll.Until(t, "the lease lapses", func() bool { _, held := h.Holds("a/b"); return !held })
 		poll.Until(t, "the reason is told", func() (told bool) {
 			h.View(func(_ *registry.Registry, s replica.Status) {
-				told = s.NotReadyReason == "the store does not answer: the store is down"
+				told = s.NotReadyCode == log.StoreFails && s.NotReadyReason == "the store does not answer: the store is down"
 			})
 			return told
 		})

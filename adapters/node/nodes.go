@@ -59,7 +59,9 @@ type unreadiness struct {
 func (n *Node) tellNotReady(told *unreadiness) {
 	now := unreadiness{since: told.since}
 	var awaitsRaise bool
-	n.host.View(func(_ *registry.Registry, s replica.Status) { now.why, awaitsRaise = s.NotReadyReason, s.AwaitsRaise })
+	n.host.View(func(_ *registry.Registry, s replica.Status) {
+		now.why, awaitsRaise = s.NotReadyReason, s.NotReadyCode == log.AwaitsRaise
+	})
 	if told.why == "" {
 		now.since = time.Now()
 	}

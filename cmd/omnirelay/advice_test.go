@@ -91,7 +91,7 @@ func (u userTexts) troubled(now time.Time) (statuses []*controlpb.ReadStatusResp
 	advises("mesh scopes retire", []string{u.Scope})
 
 	in(&controlpb.ReadStatusResponse{Findings: []*controlpb.Finding{{
-		Code: string(health.JobBlocked), Subject: u.Scope, Example: u.Schedule, What: "it cannot run, because that period has already been recorded",
+		Code: string(health.JobBlocked), Subject: u.Scope, Example: u.Schedule, What: "it cannot run",
 	}}})
 	advises("jobs forget", nil, "scope", u.Scope, "schedule", u.Schedule)
 

@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/direct"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/cmd/internal/anystore"
-	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/storage/storeurl"
 )
 
@@ -109,7 +109,7 @@ func (a *asker) explainOverdueLeases(cmd *cobra.Command) error {
 	case refusal == "":
 		fmt.Fprintln(cmd.ErrOrStderr(), "omnirelay: some of the processes shown may be dead; a --timeout above their TTL removes them, if the store accepts writes")
 	case cmd.Parent() != cmd.Root() && cmd.Name() != "page":
-		return fmt.Errorf("%s; the leaders that it lists may have stopped, and %s says what to do", health.WritesRefused(refusal), a.hint("status"))
+		return fmt.Errorf("%s; the leaders that it lists may have stopped, and %s says what to do", log.WritesRefused(refusal).Text, a.hint("status"))
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ type ReadAnswer struct{ ID, Index uint64 }
 type Status struct {
 	Committed              uint64
 	Campaigns, Checkpoints uint64 // since the start
-	NotReady               string // why this copy must not be relied on; empty: it may
+	NotReady               Doubt
 	Nodes                  []NodeProgress
 	Recovering             bool // see [Damage]
 	Pace                   Pace // the latest of the registrar

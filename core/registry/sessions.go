@@ -36,6 +36,8 @@ type SessionStatus struct {
 	CordonedBy string
 	// SuspendedAt is the last revision before the jump that suspended the session; 0 if it is not suspended.
 	SuspendedAt uint64
+	// ResponsiveSinceWall is when the session was opened, or last stopped being unresponsive, in Unix nanoseconds.
+	ResponsiveSinceWall int64
 }
 
 // The results of [SessionStatus.Health].
@@ -73,7 +75,7 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 		ID: s.ID(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.Leads), Insisted: s.FinalHandovers > 0, Cordoned: cordon != "",
 		Draining: g.m.IsDraining(s), Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
-		Renewals: s.Renewals, Process: s.Name, Address: s.Address, CordonedBy: cordon, SuspendedAt: s.SuspendedAt,
+		Renewals: s.Renewals, Process: s.Name, Address: s.Address, CordonedBy: cordon, SuspendedAt: s.SuspendedAt, ResponsiveSinceWall: s.ResponsiveSinceNs,
 	}, true
 }
 

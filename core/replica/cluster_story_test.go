@@ -205,7 +205,7 @@ func TestACutOffNodeRefusesInTime(t *testing.T) {
 		if r := n.done[request]; r == nil || r.Code != string(core.CodeUnavailable) {
 			t.Errorf("node %d: a request was answered with %v", n.id, r)
 		}
-		if s := n.replica.Status(); s.Ready || !strings.Contains(s.NotReadyReason, "no registrar") {
+		if s := n.replica.Status(); s.Ready || s.NotReadyCode != log.NoRegistrar || !strings.Contains(s.NotReadyReason, "no registrar") {
 			t.Errorf("node %d says it is ready: %q", n.id, s.NotReadyReason)
 		}
 		b.isolate(n.id, false)

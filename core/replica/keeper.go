@@ -17,7 +17,7 @@ func (r *Replica) tickKeeper() {
 
 // Heard is when this replica last heard from a registrar; now, while it is ready.
 func (r *Replica) Heard(now core.Time) core.Time {
-	if r.notReady(r.log.Status().NotReady) == "" {
+	if !r.notReady(r.log.Status().NotReady).Exists() {
 		return now
 	}
 	return r.leadHeard

@@ -55,8 +55,8 @@ func TestTheRaiseWaitsForALiveOldNode(t *testing.T) {
 			for _, id := range upgraded {
 				n := b.nodes[id]
 				s := n.replica.Status()
-				if s.Ready || !s.AwaitsRaise || !strings.Contains(s.NotReadyReason, "node-3") || strings.Contains(s.NotReadyReason, n.cfg.VoterName(id)) {
-					t.Errorf("node %d: ready %v, awaits the raise %v: %q", id, s.Ready, s.AwaitsRaise, s.NotReadyReason)
+				if s.Ready || s.NotReadyCode != log.AwaitsRaise || !strings.Contains(s.NotReadyReason, "node-3") || strings.Contains(s.NotReadyReason, n.cfg.VoterName(id)) {
+					t.Errorf("node %d: ready %v, code %q: %q", id, s.Ready, s.NotReadyCode, s.NotReadyReason)
 				}
 				if r := b.doAt(n, coretest.Declare("refused", "t")); r.Code != string(core.CodeUnavailable) || r.Message != s.NotReadyReason {
 					t.Errorf("node %d answers %v", id, r)

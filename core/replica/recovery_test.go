@@ -105,7 +105,7 @@ func TestADamagedNodeElectsNobody(t *testing.T) {
 	b.wantNoRegistrar()
 	b.start(damaged.id) // a restart does not end the recovery
 	b.wantNoRegistrar()
-	if s := damaged.replica.Status(); s.Ready || !s.Recovering || s.Campaigns != 0 || !strings.Contains(s.NotReadyReason, "a flipped bit") {
+	if s := damaged.replica.Status(); s.Ready || !s.Recovering || s.Campaigns != 0 || s.NotReadyCode != log.LogDamaged || !strings.Contains(s.NotReadyReason, "a flipped bit") {
 		t.Errorf("%+v", s)
 	}
 	b.start(lead.id)

@@ -404,7 +404,7 @@ func TestAnAttestationBeforeMovingOnAdoptsNothing(t *testing.T) {
 	// since, so it waits until the log is adopted on a later one.
 	at[last] = successor
 	b.run(2 * time.Second)
-	if s := last.replica.Status(); s.Ready || !strings.Contains(s.NotReadyReason, "was superseded") {
+	if s := last.replica.Status(); s.Ready || s.NotReadyCode != log.StoreUntrusted || !strings.Contains(s.NotReadyReason, "was superseded") {
 		t.Errorf("the one that came back: %+v", s)
 	}
 	b.store.lose, names[successor] = nil, "server-4"

@@ -138,7 +138,7 @@ func TestEveryNodeSaysThatTheStoreRejectsWrites(t *testing.T) {
 		}
 	}
 	named := all(func(s Status) bool {
-		return strings.HasPrefix(s.NotReadyReason, "the store does not accept writes: no answer")
+		return s.NotReadyCode == log.StoreRefusesWrites && strings.HasPrefix(s.NotReadyReason, "the store does not accept writes: no answer")
 	})
 	k.until(4*time.Second, "reason that names the store", named)
 	for range 50 {

@@ -35,6 +35,7 @@ type app struct {
 type version struct {
 	loads    time.Duration // the longest load of a shard
 	capacity int
+	address  string                      // that all processes publish; empty: each has its own
 	refused  bool                        // a guard refuses the writes of its shards
 	lives    time.Duration               // after which the service's work fails; 0 if it does not
 	flaw     func(context.Context) error // replaces the load of shard 0, or the start of the service; may be nil
@@ -103,7 +104,7 @@ func (a *app) hire(r *rand.Rand, n int) {
 				return a.work(p, c, v)
 			}
 			return a.lead(p, c, v)
-		})
+		}, func(o *client.Options) { o.Address = cmp.Or(v.address, o.Address) })
 	}
 }
 
@@ -141,9 +142,12 @@ func (d *drill) newMember(r *rand.Rand, member, name string) *proc {
 }
 
 // startMember runs main in a process. Like a supervisor, it starts main again after an error.
-func (d *drill) startMember(p *proc, main func(*client.Client) error) {
+func (d *drill) startMember(p *proc, main func(*client.Client) error, adjust ...func(*client.Options)) {
 	p.start(0, func(p *proc) {
 		o := p.options()
+		for _, f := range adjust {
+			f(&o)
+		}
 		for o.Logger = d.logger; p.ctx.Err() == nil; pause(p.ctx, 5*time.Second) {
 			c, err := p.connect(o)
 			if err == nil {

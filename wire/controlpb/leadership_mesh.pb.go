@@ -68,8 +68,11 @@ type ReadStatusResponse struct {
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// The id of the cluster.
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Explains why this response may be out of date. Empty if the node is ready.
+	// Explains to people why this response may be out of date. Empty if the node is ready.
 	Stale string `protobuf:"bytes,3,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The same reason for programs: no-registrar, log-damaged, awaits-raise, store-fails, store-refuses-writes,
+	// store-untrusted or other. Later releases may add codes. Empty if the node is ready, and from nodes before release 1.2.
+	StaleCode string `protobuf:"bytes,74,opt,name=stale_code,json=staleCode,proto3" json:"stale_code,omitempty"`
 	// The revision of the node's copy of the registry.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Where the registry is stored: raft, etcd, postgres, redis or s3.
@@ -202,6 +205,13 @@ func (x *ReadStatusResponse) GetClusterId() string {
 func (x *ReadStatusResponse) GetStale() string {
 	if x != nil {
 		return x.Stale
+	}
+	return ""
+}
+
+func (x *ReadStatusResponse) GetStaleCode() string {
+	if x != nil {
+		return x.StaleCode
 	}
 	return ""
 }
@@ -497,7 +507,7 @@ type Finding struct {
 	Todo string `protobuf:"bytes,6,opt,name=todo,proto3" json:"todo,omitempty"`
 	// How long an outage has lasted, on the node's monotonic clock.
 	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
-	// The worst state in an outage: loading, vacant or failing.
+	// The worst state in an outage: loading, vacant or failing. For job-blocked, ran-early if example is a key.
 	State string `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// For leaders-failing, the id of the first affected scope. For job-blocked, the schedule or the key to forget.
 	Example       string `protobuf:"bytes,9,opt,name=example,proto3" json:"example,omitempty"`
@@ -639,8 +649,12 @@ type SetStatus struct {
 	Failing *FailingScopes `protobuf:"bytes,18,opt,name=failing,proto3" json:"failing,omitempty"`
 	// The earliest time since which one of the shards has not been served. It is absent if all are served.
 	UnservedSince *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=unserved_since,json=unservedSince,proto3" json:"unserved_since,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The first three addresses that more than one live worker of the set publishes, sorted.
+	SharedAddresses []string `protobuf:"bytes,20,rep,name=shared_addresses,json=sharedAddresses,proto3" json:"shared_addresses,omitempty"`
+	// The number of workers that publish such an address.
+	SharingWorkers uint32 `protobuf:"varint,21,opt,name=sharing_workers,json=sharingWorkers,proto3" json:"sharing_workers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SetStatus) Reset() {
@@ -804,6 +818,20 @@ func (x *SetStatus) GetUnservedSince() *timestamppb.Timestamp {
 		return x.UnservedSince
 	}
 	return nil
+}
+
+func (x *SetStatus) GetSharedAddresses() []string {
+	if x != nil {
+		return x.SharedAddresses
+	}
+	return nil
+}
+
+func (x *SetStatus) GetSharingWorkers() uint32 {
+	if x != nil {
+		return x.SharingWorkers
+	}
+	return 0
 }
 
 // VacancyCause counts the shards of a set that have no leader for the same reason.
@@ -2782,12 +2810,14 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
 	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\x9f\x12\n" +
+	"\x11ReadStatusRequest\"\xbe\x12\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x14\n" +
-	"\x05stale\x18\x03 \x01(\tR\x05stale\x12\x1a\n" +
+	"\x05stale\x18\x03 \x01(\tR\x05stale\x12\x1d\n" +
+	"\n" +
+	"stale_code\x18J \x01(\tR\tstaleCode\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05store\x18\x05 \x01(\tR\x05store\x125\n" +
 	"\x05nodes\x18\x06 \x03(\v2\x1f.omnirelay.mesh.control.v1.NodeR\x05nodes\x12\x16\n" +
@@ -2839,7 +2869,7 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x04todo\x18\x06 \x01(\tR\x04todo\x12+\n" +
 	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x14\n" +
 	"\x05state\x18\b \x01(\tR\x05state\x12\x18\n" +
-	"\aexample\x18\t \x01(\tR\aexample\"\xe6\x05\n" +
+	"\aexample\x18\t \x01(\tR\aexample\"\xba\x06\n" +
 	"\tSetStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x12\n" +
@@ -2861,7 +2891,9 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\vstalled_for\x18\x11 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"stalledFor\x12B\n" +
 	"\afailing\x18\x12 \x01(\v2(.omnirelay.mesh.control.v1.FailingScopesR\afailing\x12A\n" +
-	"\x0eunserved_since\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\runservedSince\"Z\n" +
+	"\x0eunserved_since\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\runservedSince\x12)\n" +
+	"\x10shared_addresses\x18\x14 \x03(\tR\x0fsharedAddresses\x12'\n" +
+	"\x0fsharing_workers\x18\x15 \x01(\rR\x0esharingWorkers\"Z\n" +
 	"\fVacancyCause\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x1a\n" +

@@ -25,7 +25,7 @@ const (
 
 // Submit queues commands for the log. It may drop them, so callers must repeat a command until it is applied.
 func (l *Log) Submit(commands []*logpb.Command) {
-	if l.recovery != nil || l.trouble != "" || l.readsOnly() {
+	if l.recovery != nil || l.trouble.Exists() || l.readsOnly() {
 		return
 	}
 	for _, c := range commands {

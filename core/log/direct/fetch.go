@@ -47,13 +47,13 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 			l.recovery.older = nil // the store may have kept their copies from renewing
 		}
 		if s.failures > 1 { // one failure is often just a connection that the server has closed
-			l.suspend("the store does not answer: " + r.Text)
+			l.suspend(log.StoreFails.Because("the store does not answer: " + r.Text))
 		}
 		return nil
 	}
-	l.fetchedAt, l.pollAfter, l.trouble = s.began, r.PollAfter, ""
+	l.fetchedAt, l.pollAfter, l.trouble = s.began, r.PollAfter, log.Doubt{}
 	if r.Lead.GetClosed() != "" {
-		l.suspend("the registry is closed: " + r.Lead.Closed)
+		l.suspend(log.StoreUntrusted.Because("the registry is closed: " + r.Lead.Closed))
 		return nil
 	}
 	end, ok := l.end.extendedBy(r)
@@ -89,7 +89,7 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 }
 
 // suspend notes why the log cannot be used. Commands must not wait until their callers have given up.
-func (l *Log) suspend(reason string) {
+func (l *Log) suspend(reason log.Doubt) {
 	l.trouble = reason
 	l.dropQueue()
 }

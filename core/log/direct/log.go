@@ -5,7 +5,6 @@
 package direct
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -31,7 +30,7 @@ type Log struct {
 	fetchedAt core.Time     // when the latest successful fetch began
 	fetchAt   core.Time     // when to fetch next
 	pollAfter time.Duration // see [store.Reply]
-	trouble   string        // why the log cannot be used; empty: it can
+	trouble   log.Doubt     // why the log cannot be used, if anything prevents that
 	recovery  *recovery     // nil while the replica's registry follows the store
 
 	observer bool // see raise.go
@@ -195,8 +194,11 @@ func (l *Log) Doubtful() bool { return l.recovery != nil }
 // Status is part of [log.Log].
 func (l *Log) Status() log.Status {
 	s := log.Status{Committed: l.end.index, Checkpoints: l.checkpoints, NotReady: l.trouble}
-	if s.NotReady == "" && l.recovery != nil {
-		s.NotReady = cmp.Or(l.RaiseReason(), "the registry is being read from the store")
+	if !s.NotReady.Exists() && l.recovery != nil {
+		s.NotReady = log.StoreFails.Because("the registry is being read from the store")
+		if reason := l.RaiseReason(); reason != "" {
+			s.NotReady = log.AwaitsRaise.Because(reason)
+		}
 	}
 	return s
 }

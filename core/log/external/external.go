@@ -57,9 +57,9 @@ type Log struct {
 	answeredAt core.Time
 	fetchAt    core.Time // when to fetch next
 	timeouts   int       // fetches in a row that timed out
-	failing    string    // why the last fetch failed; empty: it did not
-	unwritable string    // why this replica's last write failed; empty: it did not, or the log has changed since
-	trouble    string    // why the log must not be used; empty: it may
+	failing    log.Doubt // why the last fetch failed, if it did
+	unwritable log.Doubt // why this replica's last write failed, unless the log has changed since
+	trouble    log.Doubt // why the log must not be used, if anything prevents that
 	troubledAt core.Time // when there was last such trouble, which may have kept the other nodes from campaigning too
 	// A loss that was seen, and where. Only a loss seen twice in a row closes the log: a
 	// single answer may have come from another server.
@@ -171,23 +171,23 @@ func (l *Log) ChangeNodes() bool { return false }
 
 func (l *Log) AppliedTo() uint64 { return l.at.index }
 
-func (l *Log) notReady() string {
+func (l *Log) notReady() log.Doubt {
 	_, attesting := l.due(callAttest)
 	switch {
-	case l.failing != "" && !l.holding:
+	case l.failing.Exists() && !l.holding:
 		return l.failing
-	case l.unwritable != "" && !l.holding && (l.trouble == "" || attesting):
+	case l.unwritable.Exists() && !l.holding && (!l.trouble.Exists() || attesting):
 		return l.unwritable
-	case l.trouble != "":
+	case l.trouble.Exists():
 		return l.trouble
 	case l.blocked != core.Never && l.env.Now.Sub(l.blocked) > l.env.Config.ElectionTimeout:
-		return "the audit trail cannot be published to the store, so no further commands are accepted"
+		return log.StoreFails.Because("the audit trail cannot be published to the store, so no further commands are accepted")
 	case !l.read:
-		return "the log has not been read yet"
+		return log.OtherDoubt.Because("the log has not been read yet")
 	case l.env.Lead == 0:
-		return "no registrar: the last one stopped responding, and another node is about to take over"
+		return log.NoRegistrar.Because("no registrar: the last one stopped responding, and another node is about to take over")
 	}
-	return ""
+	return log.Doubt{}
 }
 
 // Tick gives up a term that the store has not confirmed for an election timeout, and forgets
@@ -203,7 +203,7 @@ func (l *Log) Tick() log.Progress {
 		}
 		return l.takeProgress()
 	}
-	if l.trouble != "" {
+	if l.trouble.Exists() {
 		l.troubledAt = now
 	}
 	l.timer.ForgetDue(now)

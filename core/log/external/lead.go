@@ -17,7 +17,7 @@ func (l *Log) Lead() log.Lead {
 	switch {
 	case l.holding:
 		return log.Lead{Leader: l.env.Config.ID, Term: l.term, Own: true}
-	case l.lead == nil || l.trouble != "" || l.timer.ForgetAt == core.Never || core.NodeID(l.lead.Holder) == l.env.Config.ID:
+	case l.lead == nil || l.trouble.Exists() || l.timer.ForgetAt == core.Never || core.NodeID(l.lead.Holder) == l.env.Config.ID:
 		return log.Lead{Term: l.lead.GetTerm()}
 	}
 	return log.Lead{Leader: core.NodeID(l.lead.Holder), Term: l.lead.Term}
@@ -43,7 +43,7 @@ func (l *Log) appendDue() (core.Time, bool) {
 	switch {
 	case l.holding:
 		return l.env.Now, l.attempt != nil || len(l.queue) > 0 || l.leaving
-	case l.trouble != "" || !l.read || !l.caughtUp():
+	case l.trouble.Exists() || !l.read || !l.caughtUp():
 		return core.Never, false
 	case !l.env.Registry.Served() && l.at.index < l.end.index: // the entries may show that the registry is outdated
 		return core.Never, false
@@ -60,7 +60,7 @@ func (l *Log) olderNodesSilentAt() core.Time {
 	if !l.env.Registry.Outdated() || len(l.env.OlderNodes(c.Voters)) == 0 {
 		return core.MinTime
 	}
-	if l.failing != "" {
+	if l.failing.Exists() {
 		return core.Never
 	}
 	return max(l.changedAt, l.troubledAt).Add(c.RaiseWait())
@@ -70,7 +70,7 @@ func (l *Log) olderNodesSilentAt() core.Time {
 // server that the log was accepted on. Only then does silence say something about the
 // registrar.
 func (l *Log) storeAnswers() bool {
-	return l.lead != nil && l.failing == "" && !l.onOtherServer() && l.env.Now.Sub(l.answeredAt) <= l.env.Config.ElectionTimeout
+	return l.lead != nil && !l.failing.Exists() && !l.onOtherServer() && l.env.Now.Sub(l.answeredAt) <= l.env.Config.ElectionTimeout
 }
 
 // caughtUp reports whether this replica knows every entry of the log.

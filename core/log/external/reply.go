@@ -48,15 +48,15 @@ func (l *Log) receive(reply *store.Reply) {
 			l.timeouts++
 		}
 		if kind == callAppend || kind == callAttest || s.beat {
-			l.unwritable = "the store does not accept writes: " + reply.Text
+			l.unwritable = log.WritesRefused(reply.Text)
 		}
-		l.failed(kind, "the store does not answer: "+reply.Text)
+		l.failed(kind, log.StoreFails.Because("the store does not answer: "+reply.Text))
 	case reply.Absurd():
 		l.fail(errors.New("the store returned an invalid log: its data is damaged"))
 	case l.superseded(reply) != "":
-		l.failed(kind, l.superseded(reply))
+		l.failed(kind, log.StoreUntrusted.Because(l.superseded(reply)))
 	case !l.believes(kind, &s, reply):
-		l.failed(kind, "")
+		l.failed(kind, log.Doubt{})
 	default:
 		l.take(reply)
 		l.resolve(&s)
@@ -81,14 +81,14 @@ func (l *Log) superseded(reply *store.Reply) string {
 	return ""
 }
 
-// failed schedules the call, or one like it, again after a pause.
-func (l *Log) failed(kind int, text string) {
+// failed schedules the call, or one like it, again after a pause. why counts only for a fetch.
+func (l *Log) failed(kind int, why log.Doubt) {
 	pause := l.env.Config.HeartbeatInterval / 4
 	again := l.env.Now.Add(pause + jitter(l.env.Rand, pause))
 	l.slots[kind].notBefore = again
 	switch kind {
 	case callFetch:
-		l.failing = text
+		l.failing = why
 	case callAppend:
 		if !l.holding && l.attempt != nil {
 			l.campaignAt = again
@@ -153,7 +153,7 @@ func (l *Log) lost(reason string, reply *store.Reply) {
 	l.giveUp()
 	l.closing = l.loss != "" && l.lostOn == reply.Identity
 	l.loss, l.lostAt, l.lostOn = reason, reply.Lead, reply.Identity
-	l.trouble = l.loss + "; nothing is served until an operator advances the fencing counter (leaderd fence jump)"
+	l.trouble = log.StoreUntrusted.Because(l.loss + "; nothing is served until an operator advances the fencing counter (leaderd fence jump)")
 }
 
 // renew starts over with a log that an operator replaced. The mark still knows which numbers
@@ -167,7 +167,7 @@ func (l *Log) renew(lead *store.Lead) {
 	l.floor, l.end, l.verified, l.read = place{}, place{}, false, false
 	l.staged, l.restored, l.attempt, l.lead = nil, nil, nil, nil
 	l.loss, l.lostAt, l.closing = "", nil, false
-	l.trouble = "the log was replaced and is being read"
+	l.trouble = log.OtherDoubt.Because("the log was replaced and is being read")
 	l.campaignAt, l.bootTerm, l.lastHeld, l.vacated = core.Never, 0, 0, 0
 }
 
@@ -185,7 +185,7 @@ func (l *Log) take(reply *store.Reply) {
 	}
 	l.lead, l.leadOn = lead, reply.Identity
 	if had.GetTerm() != lead.Term || had.GetLast() != lead.Last || had.GetBeat() != lead.Beat {
-		l.changedAt, l.unwritable = l.env.Now, ""
+		l.changedAt, l.unwritable = l.env.Now, log.Doubt{}
 		l.timer.Reset(l.env.Now)
 		l.shortenWait()
 		if lead.Holder != uint64(l.env.Config.ID) {
@@ -238,7 +238,7 @@ func (l *Log) resolve(s *storeSlot) {
 		l.giveUp()
 	default:
 		l.holding, l.term, l.lastHeld = true, a.Lead.Term, a.Lead.Term
-		l.provenAt, l.campaignAt, l.trouble, l.verified, l.leaving = s.sentAt, core.Never, "", true, false
+		l.provenAt, l.campaignAt, l.trouble, l.verified, l.leaving = s.sentAt, core.Never, log.Doubt{}, true, false
 		l.identity, l.former = a.Lead.Identity, l.silence.before(l.lead)
 		l.setMark(func(m *store.Mark) { m.Identity, m.Round, m.Witness = a.Lead.Identity, a.Lead.Round, true })
 		l.first = max(l.first, 1)
@@ -278,12 +278,12 @@ func (l *Log) answered(kind int, s *storeSlot, reply *store.Reply) {
 			l.first = max(l.first, s.trimTo+1)
 			l.checkpoints++
 		} else {
-			l.failed(kind, reply.Text)
+			l.failed(kind, log.Doubt{})
 		}
 	case callClose:
 		l.closing = false // done, or the log is not where the loss was seen: look again
 	case callAttest:
-		l.unwritable = ""
+		l.unwritable = log.Doubt{}
 		if reply.Status == store.OK && reply.Identity == l.identity {
 			l.attested[l.env.Config.ID] = s.round
 		}
@@ -316,12 +316,12 @@ func (l *Log) confirmed(s *storeSlot, reply *store.Reply) {
 
 // fetched handles the end of the log as the store sent it.
 func (l *Log) fetched(s *storeSlot, reply *store.Reply) {
-	if l.failing != "" || l.env.Now > l.answeredAt.Add(l.env.Config.ElectionTimeout) {
+	if l.failing.Exists() || l.env.Now > l.answeredAt.Add(l.env.Config.ElectionTimeout) {
 		l.changedAt = l.env.Now // a store that was restored meanwhile may have lost heartbeats
 	}
 	l.answeredAt, l.timeouts = l.env.Now, 0
-	if l.failing != "" {
-		l.failing, l.unwritable = "", ""
+	if l.failing.Exists() {
+		l.failing, l.unwritable = log.Doubt{}, log.Doubt{}
 		l.timer.Reset(l.env.Now) // the registrar may have been unable to beat, too
 	}
 	l.identity, l.attested, l.first = reply.Identity, map[core.NodeID]uint64{}, reply.First
@@ -355,17 +355,17 @@ func (l *Log) lostMark() bool {
 func (l *Log) findTrouble() {
 	switch {
 	case l.lead == nil && !l.everyoneAttested():
-		l.trouble = fmt.Sprintf("the store is empty; waiting for %s to confirm that it knows of no older log", l.unattested())
+		l.trouble = log.StoreUntrusted.Because(fmt.Sprintf("the store is empty; waiting for %s to confirm that it knows of no older log", l.unattested()))
 	case l.lead == nil:
-		l.trouble = ""
+		l.trouble = log.Doubt{}
 	case l.onOtherServer() && l.lostMark():
-		l.trouble = "the store restarted or was replaced, and this node, which served the log before, has lost its high-water mark and cannot tell whether anything is missing; an operator must advance the fencing counter (leaderd fence jump)"
+		l.trouble = log.StoreUntrusted.Because("the store restarted or was replaced, and this node, which served the log before, has lost its high-water mark and cannot tell whether anything is missing; an operator must advance the fencing counter (leaderd fence jump)")
 	case l.lead.Closed != "":
-		l.trouble = "the log is closed: " + l.lead.Closed
+		l.trouble = log.StoreUntrusted.Because("the log is closed: " + l.lead.Closed)
 	case l.onOtherServer():
-		l.trouble = fmt.Sprintf("the store restarted or was replaced; waiting for %s to confirm that nothing is missing from it (if one is gone for good: leaderd fence jump)", l.unattested())
+		l.trouble = log.StoreUntrusted.Because(fmt.Sprintf("the store restarted or was replaced; waiting for %s to confirm that nothing is missing from it (if one is gone for good: leaderd fence jump)", l.unattested()))
 	default:
-		l.trouble = ""
+		l.trouble = log.Doubt{}
 		if l.verified {
 			l.setMark(func(m *store.Mark) { m.Identity, m.Round, m.Witness = l.lead.Identity, l.lead.Round, true })
 		}
@@ -395,7 +395,7 @@ func (l *Log) scheduleCampaign() {
 	case l.onOtherServer():
 		soon = l.everyoneAttested()
 		if soon {
-			l.trouble = ""
+			l.trouble = log.Doubt{}
 		}
 	case lead.Holder == 0:
 		soon = lead.Term != l.vacated

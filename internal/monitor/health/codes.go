@@ -48,6 +48,7 @@ const (
 	ElectionsWait       Code = "elections-wait"
 	LeadersFailing      Code = "leaders-failing"
 	WorkersFailing      Code = "workers-failing"
+	AddressShared       Code = "address-shared"
 	FailoverSlow        Code = "failover-slow"
 	MembersUnresponsive Code = "members-unresponsive"
 	HandoverSlow        Code = "handover-slow"
@@ -119,6 +120,7 @@ var codes = map[Code]struct {
 	ElectionsWait:       {Info, 0},
 	LeadersFailing:      {Warning, recently},
 	WorkersFailing:      {Info, 0}, // the harm has other codes
+	AddressShared:       {Info, 0}, // the address can be that of a proxy
 	FailoverSlow:        {Warning, recently},
 	MembersUnresponsive: {Warning, 0},
 	HandoverSlow:        {Warning, 0}, // critical for a service after longStop
@@ -135,11 +137,11 @@ var codes = map[Code]struct {
 	JobKeysForgotten: {Warning, 24 * time.Hour},
 }
 
-// advisory lists the codes whose warnings do not fail "omnirelay status". They tell of a past event, such as an ordinary crash, or
+// advisory lists the codes whose troubles do not fail "omnirelay status". They tell of a past event, such as an ordinary crash, or
 // of a risk that has no date. Every other trouble fails it, and so does every critical one.
 var advisory = []Code{
 	RegistrarUnstable, FailoverSlow, LeadersFailing, JobKeysForgotten, AuditDamaged, AuditGap,
-	AuditRetentionShort, OpenFiles, StoreNotDurable,
+	AuditRetentionShort, OpenFiles, StoreNotDurable, AddressShared,
 }
 
 // Codes returns all codes, sorted.

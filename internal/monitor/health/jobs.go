@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -63,8 +62,8 @@ func OverdueJobs(jobs *registry.JobListing, listed []*controlpb.JobProblem) (fou
 	return found
 }
 
-// blockedBecause ends the findings whose example is a schedule. The others have a key, and a schedule can be named like one.
-const blockedBecause = "because that period has already been recorded"
+// ranEarly is the state of the findings whose example is a key. The others have a schedule.
+const ranEarly = "ran-early"
 
 // BlockedJobs finds the jobs that a period in the future keeps from running, and those that skip a period because it ran early.
 // At most limit of them have their own finding.
@@ -72,8 +71,8 @@ func BlockedJobs(jobs *registry.JobListing, limit int) (found []*controlpb.Findi
 	now := time.Now().UnixNano()
 	blocked := slices.CompactFunc(jobs.Blocked(now), func(a, b registry.BlockedJob) bool { return a.Scope == b.Scope })
 	for _, b := range blocked[:min(len(blocked), limit)] {
-		f := JobBlocked.finding(b.Scope, fmt.Sprintf("job %s (every %s) cannot run before %s, %s",
-			b.Scope, b.Schedule, clock(time.Unix(0, b.UntilWall)), blockedBecause), "")
+		f := JobBlocked.finding(b.Scope, fmt.Sprintf("job %s (every %s) cannot run before %s, because that period has already been recorded",
+			b.Scope, b.Schedule, clock(time.Unix(0, b.UntilWall))), "")
 		f.Example = b.Schedule
 		found = append(found, f)
 	}
@@ -83,7 +82,7 @@ func BlockedJobs(jobs *registry.JobListing, limit int) (found []*controlpb.Findi
 	})
 	for _, e := range early[:min(len(early), limit-len(found))] {
 		f := JobBlocked.finding(e.Scope, fmt.Sprintf("job %s (every %s) skips the period %s, which was recorded as done before it began", e.Scope, e.Schedule, e.Key), "")
-		f.Example = e.Key
+		f.State, f.Example = ranEarly, e.Key
 		found = append(found, f)
 	}
 	if more := len(blocked) + len(early) - len(found); more > 0 {
@@ -95,7 +94,7 @@ func BlockedJobs(jobs *registry.JobListing, limit int) (found []*controlpb.Findi
 }
 
 func (a Advisor) blockedRemedy(f *controlpb.Finding) string {
-	if _, err := time.Parse(time.RFC3339Nano, f.GetExample()); err == nil && !strings.HasSuffix(f.GetWhat(), blockedBecause) {
+	if f.GetState() == ranEarly {
 		return "check the clocks; if the job's host was ahead, correct it, and let the period run again with " +
 			a.command("jobs", "forget", "--scope", f.GetSubject(), shellword.Name(f.GetExample()))
 	}

@@ -7,22 +7,19 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/text/shellword"
 )
 
-// A node gives the reason why it is not ready as text. These functions recognize the reasons that need their own advice.
-func (v *View) damaged() bool { return strings.Contains(v.Status.GetStale(), "log is damaged") }
+// doubt returns why a node is not ready. A node without a code, or with an unknown one, gets the general advice.
+func (v *View) doubt() log.DoubtCode { return log.DoubtCode(v.Status.GetStaleCode()) }
 
-func (v *View) blamesStore() bool {
-	return v.Status.GetStore() != "raft" && BlamesStore(v.Status.GetStale())
-}
+func (v *View) damaged() bool { return v.doubt() == log.LogDamaged }
 
 // unwritable reports whether the view is that of a copy in direct mode whose store answers only reads.
 func (v *View) unwritable() bool {
-	return v.Status.GetClusterId() == core.DirectCluster && RefusesWrites(v.Status.GetStale())
+	return v.Status.GetClusterId() == core.DirectCluster && v.doubt() == log.StoreRefusesWrites
 }
-
-func (v *View) lacksRegistrar() bool { return strings.HasPrefix(v.Status.GetStale(), "no registrar") }
 
 const noElections = "there are no elections, and leaders stop when their leases expire"
 
@@ -102,28 +99,18 @@ func (a Advisor) noAnswer(views []View) *Trouble {
 
 // storeTroubles lists what the nodes report about their external store, once for each distinct reason.
 func storeTroubles(views []View) (all []Trouble) {
-	var reasons []string
-	nodes, kind := map[string][]string{}, ""
-	for _, v := range views {
-		if !v.blamesStore() {
-			continue
+	blaming := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return !v.doubt().BlamesStore() })
+	for _, group := range groupBy(blaming, func(v View) string { return v.Status.GetStale() }) {
+		first, nodes := group[0], each(group, func(v View) string { return v.Name })
+		who, writers := list(nodes), "the nodes"
+		if who == first.Status.GetStore() { // a copy in direct mode is named after its store
+			who, writers = "this process", "the programs"
 		}
-		reason := v.Status.GetStale()
-		if nodes[reason] == nil {
-			reasons = append(reasons, reason)
+		todo := "check that the store is running, has free memory and disk space, and lets " + writers + " write; they then resume automatically"
+		if first.doubt() == log.StoreUntrusted {
+			todo = "see " + Runbook + "#" + string(StoreUnavailable)
 		}
-		nodes[reason], kind = append(nodes[reason], v.Name), v.Status.GetStore()
-	}
-	for _, reason := range reasons {
-		todo := "check that the store is running, has free memory and disk space, and lets the nodes write; they then resume automatically"
-		if strings.Contains(reason, "leaderd ") || strings.Contains(reason, "waiting for") {
-			todo = "" // the reason names its own remedy
-		}
-		who := list(nodes[reason])
-		if who == kind { // a copy in direct mode is named after its store
-			who, todo = "this process", strings.Replace(todo, "the nodes", "the programs", 1)
-		}
-		all = append(all, StoreUnavailable.trouble(fmt.Sprintf("%s cannot use %s: %s", who, kind, reason), todo, nodes[reason]...))
+		all = append(all, StoreUnavailable.trouble(fmt.Sprintf("%s cannot use %s: %s", who, first.Status.GetStore(), first.Status.GetStale()), todo, nodes...))
 	}
 	return all
 }

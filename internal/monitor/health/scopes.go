@@ -40,7 +40,7 @@ func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Ti
 	} else if wait > 0 {
 		return []Trouble{ElectionsWait.trouble("no scope has a leader: "+recovering(wait), "wait; elections resume automatically")}
 	}
-	return slices.Concat(a.outageTroubles(status, now), a.workerTroubles(status), a.handOverTroubles(status, now))
+	return slices.Concat(a.outageTroubles(status, now), a.workerTroubles(status), addressTroubles(status), a.handOverTroubles(status, now))
 }
 
 // outage is a trouble that keeps a number of scopes from being served.

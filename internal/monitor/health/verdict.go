@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/text/shellword"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -102,7 +102,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	}
 	slices.SortStableFunc(all, func(a, b View) int { return cmp.Compare(a.Name, b.Name) })
 	// A node without a registrar guesses at the cause. Omit its guess if another node knows the cause.
-	explained := len(v.Troubles) > 0 && slices.ContainsFunc(views, func(v View) bool { return v.damaged() || v.blamesStore() })
+	explained := len(v.Troubles) > 0 && slices.ContainsFunc(views, func(v View) bool { return v.damaged() || v.doubt().BlamesStore() })
 	for _, view := range all {
 		row := entry(best, view.Name)
 		n := Node{Name: view.Name, Address: view.Address, Stage: row.GetStage(), Revision: view.Status.GetRevision()}
@@ -189,9 +189,9 @@ func (v *Verdict) judgeAnswer(view View, explained bool) (state string) {
 	case view.damaged():
 		v.addf(NodeNotReady, view.Name, "check its disk; see docs/runbooks/node-damaged.md", "%s cannot vote: %s", view.Name, view.Status.GetStale())
 		return "damaged"
-	case strings.Contains(view.Status.GetStale(), "must be raised"):
+	case view.doubt() == log.AwaitsRaise:
 		v.addf(NodeNotReady, view.Name, "see docs/operate/upgrades.md", "%s does not serve yet: %s", view.Name, view.Status.GetStale())
-	case !view.blamesStore() && (!explained || !view.lacksRegistrar()):
+	case !view.doubt().BlamesStore() && (!explained || view.doubt() != log.NoRegistrar):
 		v.addf(NodeNotReady, view.Name, "check its log and its connections to the other nodes", "%s may be stale: %s", view.Name, view.Status.GetStale())
 	}
 	return "stale"

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -14,12 +16,18 @@ const (
 	lonely  = "no registrar: fewer than 2 of the 3 registry nodes can reach each other"
 	damaged = "this node's log is damaged (checksum)"
 	full    = "the store does not accept writes: OOM command not allowed"
+	deposed = "no registrar: the last one stopped responding"
+	tooOld  = "the registry is at protocol 9, and must be raised to 10"
 )
+
+var staleCodes = map[string]log.DoubtCode{
+	lonely: log.NoRegistrar, deposed: log.NoRegistrar, damaged: log.LogDamaged, full: log.StoreRefusesWrites, tooOld: log.AwaitsRaise,
+}
 
 // answer is the status of one of the nodes a, b and c. Each character of reach says whether the registrar hears
 // from that node: y, n, or ? if this node does not know. The registrar of a ready node is b.
 func answer(name, store, stale, reach string) *controlpb.ReadStatusResponse {
-	status := &controlpb.ReadStatusResponse{Node: name, ClusterId: "demo", Store: store, Stale: stale}
+	status := &controlpb.ReadStatusResponse{Node: name, ClusterId: "demo", Store: store, Stale: stale, StaleCode: string(staleCodes[stale])}
 	for i, id := range []string{"a", "b", "c"} {
 		n := &controlpb.Node{Name: id, Stage: "voter", GrpcAddress: id + ":1", Registrar: stale == "" && id == "b"}
 		if reach[i] != '?' {
@@ -52,14 +60,14 @@ func TestTheVerdictNamesTheCause(t *testing.T) {
 		"a lost majority":                                                   {"abc", answers{raft("a", lonely, "yyy")}, "unavailable: stale no answer no answer", "only 1 of 3 nodes answer", nil},
 		"no node answers":                                                   {"abc", nil, "unavailable: no answer no answer no answer", "no node answers", nil},
 		"a cluster that is still forming":                                   {"a", answers{{Node: "a", Store: "raft", Stale: "waiting for b"}}, "unavailable: stale", "waiting for b", []string{"majority"}},
-		"a new node beside old ones": {"abc", answers{raft("a", "the registry is at protocol 9, and must be raised to 10", "yyy"), raft("b", "", "yyy"), raft("c", "", "yyy")},
+		"a new node beside old ones": {"abc", answers{raft("a", tooOld, "yyy"), raft("b", "", "yyy"), raft("c", "", "yyy")},
 			"degraded: stale healthy healthy", "a does not serve yet: the registry is at protocol 9", []string{"connections"}},
 		"two damaged nodes": {"abc", answers{raft("a", lonely, "???"), raft("b", damaged, "???"), raft("c", damaged, "???")},
 			"unavailable: stale damaged damaged", "damaged on b and c, so only 1 of 3 nodes can vote", []string{"reach each other", "connections"}},
 		"one node is damaged and one is down": {"abc", answers{raft("a", lonely, "???"), raft("b", damaged, "???")},
 			"unavailable: stale damaged no answer", "start 1 more; a damaged log is then repaired", []string{"reach each other", "restore"}},
 		"a damaged node under repair": {"abc", answers{raft("a", "", "yyy"), raft("b", "", "yyy"), raft("c", damaged, "yyy")}, "degraded: healthy healthy damaged", "c cannot vote", []string{"majority"}},
-		"a full store": {"abc", answers{answer("a", "redis", full, "???"), answer("b", "redis", full, "???"), answer("c", "redis", "no registrar: the last one stopped responding", "???")},
+		"a full store": {"abc", answers{answer("a", "redis", full, "???"), answer("b", "redis", full, "???"), answer("c", "redis", deposed, "???")},
 			"unavailable: stale stale stale", "a and b cannot use redis: the store does not accept writes: OOM", []string{"registrar", "connections"}},
 		"a node's own page":                      {"", answers{raft("a", "", "yyy")}, "healthy: healthy up up", "", nil},
 		"a node's own page, and a node is down":  {"", answers{raft("a", "", "yyn")}, "degraded: healthy up no answer", "c does not answer the registrar", nil},
@@ -98,6 +106,22 @@ func TestTheVerdictNamesTheCause(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyTheCodeSaysWhyANodeIsNotReady(t *testing.T) {
+	for code, want := range map[log.DoubtCode]string{
+		log.StoreFails: "stale store-unavailable", log.StoreUntrusted: "stale store-unavailable", log.StoreRefusesWrites: "unwritable store-unavailable",
+		log.LogDamaged: "damaged node-not-ready", log.NoRegistrar: "stale node-not-ready", log.OtherDoubt: "stale node-not-ready",
+		"": "stale node-not-ready", "of-a-later-release": "stale node-not-ready",
+	} {
+		for _, text := range []string{"reworded", lonely, damaged, full, tooOld} {
+			status := &controlpb.ReadStatusResponse{Node: "a", ClusterId: core.DirectCluster, Store: "redis", Stale: text, StaleCode: string(code)}
+			v := Advisor{}.Judge([]View{{Name: "a", Status: status}}, time.Time{})
+			if len(v.Troubles) != 1 || v.Nodes[0].State+" "+string(v.Troubles[0].Code) != want || !strings.Contains(v.Troubles[0].What, text) || !v.Fails() {
+				t.Errorf("%q with the text %q: got %v and %v, want %s", code, text, v.Nodes, v.Troubles, want)
+			}
+		}
 	}
 }
 

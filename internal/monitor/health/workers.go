@@ -37,6 +37,19 @@ func (a Advisor) workerTroubles(status *controlpb.ReadStatusResponse) (all []Tro
 	return append(all, t)
 }
 
+// addressTroubles reports the sets whose workers share addresses.
+func addressTroubles(status *controlpb.ReadStatusResponse) (all []Trouble) {
+	for _, s := range status.GetSets() {
+		if s.GetSharingWorkers() > 0 {
+			all = append(all, AddressShared.trouble(
+				fmt.Sprintf("%s: %d workers share an address (%s), so a call can reach a worker that does not lead its shard",
+					s.GetName(), s.GetSharingWorkers(), list(s.GetSharedAddresses())),
+				"give each worker its own host and port, unless a proxy at that address passes each call to the shard's leader", s.GetName()))
+		}
+	}
+	return all
+}
+
 // unopenedTrouble reports a worker that has not opened n shards, of which the first are named.
 func (a Advisor) unopenedTrouble(member, process string, n int, first []string, after time.Duration) Trouble {
 	worker, them := Name(member, process), "it"

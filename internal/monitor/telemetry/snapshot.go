@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/monitor/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -33,7 +33,7 @@ func TakeSnapshot(view func(func(*registry.Registry, replica.Status)), leaderSer
 	own, current := prometheus.NewRegistry(), false
 	own.MustRegister(collector{namespace, snapshotter(func(f func(*registry.Registry, replica.Status)) {
 		view(func(g *registry.Registry, s replica.Status) {
-			current = s.Ready || health.RefusesWrites(s.NotReadyReason)
+			current = s.Ready || s.NotReadyCode == log.StoreRefusesWrites
 			f(g, s)
 		})
 	}, leaderSeries)})
@@ -67,7 +67,7 @@ func ParseSnapshot(text io.Reader) (Snapshot, error) {
 
 // WithTroubles adds the verdict on a status to a snapshot that [TakeSnapshot] has returned.
 func (s Snapshot) WithTroubles(status *controlpb.ReadStatusResponse) (Snapshot, error) {
-	if stale := status.GetStale(); stale != "" && !health.RefusesWrites(stale) {
+	if status.GetStale() != "" && log.DoubtCode(status.GetStaleCode()) != log.StoreRefusesWrites {
 		return Snapshot{}, errNotReady
 	}
 	own := prometheus.NewRegistry()

@@ -19,7 +19,7 @@ func (m *Metrics) readView(r *reading) {
 	var storeFails bool // leases end meanwhile, and nobody can record that
 	m.o.View(func(g *registry.Registry, s replica.Status) {
 		look, census, jobs = m.health.Look(g, s), g.Census(time.Now().UnixNano()), g.ListJobs()
-		storeFails = (m.o.Store || m.o.Direct) && health.BlamesStore(s.NotReadyReason)
+		storeFails = s.NotReadyCode.BlamesStore()
 		r.one("revision", "The registry's revision.", g.Revision())
 		r.one("ready", "1 while this node serves, 0 while it may be stale.", truth(s.Ready))
 		r.one("protocol_version", "The cluster's active protocol version.", uint64(s.Version))

@@ -54,7 +54,7 @@ func (s *Server) status(ctx context.Context, maxJobs, maxScopes int) *controlpb.
 	var datesJobs bool // this replica's clock decides which periods have begun
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		jobs, all, look = g.ListJobs().WithClocks(health.ClockShift), s.rollOf(g), cmp.Or(s.o.Health, &health.Watch{}).Look(g, st)
-		answer.Stale, answer.Revision = st.NotReadyReason, g.Revision()
+		answer.Stale, answer.StaleCode, answer.Revision = st.NotReadyReason, string(st.NotReadyCode), g.Revision()
 		datesJobs = st.Ready && (st.IsRegistrar || g.ClusterID() == core.DirectCluster)
 		if g.Wait() > 0 {
 			answer.ElectionWait = durationpb.New(g.Wait())

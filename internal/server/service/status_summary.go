@@ -2,6 +2,7 @@ package service
 
 import (
 	"strings"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
@@ -33,6 +34,7 @@ func (s *Server) addSummary(r *roll, visit func(*registry.CensusEntry), answer *
 	_, rest := sum.OtherUnserved(0)
 	answer.OtherFailing = rest.FailingProto()
 	sum.LimitShares(maxShares)
+	sum.FindSharedAddresses(r.sessions, time.Now())
 	answer.Sets, answer.SetCount = sum.Sets, uint32(sum.SetCount)
 	answer.Vacancies, answer.OtherVacancies = s.vacancyProtos(vacancies.Sorted()), s.vacancyProtos(others.Sorted())
 	addTroubledWorkers(r.census.TroubledWorkers(), answer)
