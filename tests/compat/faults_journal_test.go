@@ -124,7 +124,8 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 	c := judge.Call{
 		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait, Command: command,
 		Durable: direct && r.Key != "" && r.Work == forever, Signalled: at("cancelled") != judge.Never && (command || r.Style == "signal"),
-		Called: at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
+		Completes: r.Deaf && (r.Key == "" || r.Finish || r.Cancel == 0),
+		Called:    at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
 		RoundTrip: r.player.roundTrip, TTL: seconds(r.TTL),
 		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
 	}

@@ -36,6 +36,9 @@ type order struct {
 	Work     float64 // how long the function takes
 	Fail     bool    // the function fails
 	Deaf     bool    // the function ignores an order to stop; not for asyncio or omnirelay run
+	Quiet    string  // the function returns normally when its "lease", or its caller's "own" stop, tells it to stop; not for omnirelay run
+	Finish   bool    // the function of a job says that it has finished
+	Shard    string  // Scope names a set of one shard, whose worker stops in its first call; the work is in that "call", or in "lost"
 	Exit     bool    // the process exits right after the call, without closing anything
 	Style    string  // for Python: "asyncio", "fork", "signal" for a handler that raises an exception, or a thread
 }
@@ -199,6 +202,15 @@ func (a *player) runCommand(o order) {
 		outcome = p.State().String()
 	}
 	a.note(o.ID, "returned", event{time.Now(), outcome})
+}
+
+// signal sends a signal to the player's processes and their forks.
+func (a *player) signal(s syscall.Signal) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range a.processes {
+		must(a.t, syscall.Kill(-p.PID(), s))
+	}
 }
 
 // kill ends the player's processes and their forks with SIGKILL.

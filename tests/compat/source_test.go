@@ -43,10 +43,10 @@ func (s *source) program(t *testing.T, name string) string {
 }
 
 // addedFiles are the files in testdata that each program gets. Those in testdata/probe do nothing unless [source.probe]
-// sets their environment variable.
+// sets their environment variable. Only the working tree gets a file named unreleased.go.
 var addedFiles = map[string][]string{
 	"leaderd": {"probe/commands.go", "probe/settings.go"}, "omnirelay": {"probe/commands.go"}, "simrun": {"probe/commands.go"},
-	"member": {"member/main.go"}, "app": {"app/main.go"}, "player": {"player/player.go"},
+	"member": {"member/main.go"}, "app": {"app/main.go"}, "player": {"player/player.go", "player/unreleased.go"},
 	"marks": {"marks/main.go"}, "guards": {"guards/main.go"}, "drain": {"drain/main.go"},
 }
 
@@ -56,6 +56,9 @@ func (s *source) tool(t *testing.T, name string) string {
 	return s.once(t, name, func(path string) error {
 		files := map[string]string{}
 		for _, file := range addedFiles[name] {
+			if s != today && filepath.Base(file) == "unreleased.go" {
+				continue
+			}
 			files[filepath.Join(s.dir, "cmd", name, "added_"+filepath.Base(file))] = filepath.Join(today.dir, "tests/compat/testdata", file)
 		}
 		return s.keep(path, slices.Sorted(maps.Values(files)), func(target string) error {

@@ -33,6 +33,7 @@ type Call struct {
 	Command   bool          // its function is a process, which can be stopped before its first instruction
 	Signalled bool          // a signal cancels it, which can strike just before the function's first instruction
 	TimedOut  bool          // Due is a timeout that ends only its wait, and not a cancellation
+	Completes bool          // its function ignores a stop in a way that must still count as a success
 	TTL       time.Duration // of its lease, if the caller chose one
 	RoundTrip time.Duration // to the registry, if that is far away
 	SlowStart time.Duration // how much time the machine lost while a new process may not have started its timer
@@ -83,6 +84,7 @@ const (
 	Forgotten  Kind = "forgotten"   // like Silent, but only on the existing connections, so no lease may lapse
 	LostWrites Kind = "lost writes" // the registry later forgets this time
 	Overload   Kind = "overload"    // the machine is so slow that an ordinary lease may lapse
+	Pause      Kind = "pause"       // the holder of the scope is frozen, so its lease may lapse
 	Cordon     Kind = "cordon"      // nobody is elected
 	Drain      Kind = "drain"       // nobody is elected, and functions are stopped
 )

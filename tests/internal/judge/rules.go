@@ -34,11 +34,13 @@ const (
 	// process that held nothing delays nobody, and keeps nobody out. A far registry is not taken for a dead one.
 	Free Rule = "free"
 	// Counted means that attempts equal calls of the function, unless the process died or lost the registry in
-	// between. They never exceed their limit, and a key is done only if its function has succeeded.
+	// between. They never exceed their limit, and a key is done only if its function has succeeded. Work that was completed
+	// despite a request to stop counts.
 	Counted Rule = "counted"
 	// Isolated means that one call's trouble costs other calls nothing, and that no caller starves.
 	Isolated Rule = "isolated"
 	// Exclusive means that no two functions run for one scope at once, unless a fault may have ended the first one's lease.
+	// A lock then returns an error.
 	Exclusive Rule = "exclusive"
 )
 
@@ -58,9 +60,9 @@ var checks = []struct {
 }{
 	{Prompt, History.late}, {Prompt, History.waitedUnasked},
 	{Free, History.delayed}, {Free, History.keptOut}, {Free, History.gaveUpTrying}, {Free, History.blamedRegistry},
-	{Counted, History.miscounted}, {Counted, History.falselyDone},
+	{Counted, History.miscounted}, {Counted, History.falselyDone}, {Counted, History.falselyFailed},
 	{Isolated, History.disturbed}, {Isolated, History.starved},
-	{Exclusive, History.intruded},
+	{Exclusive, History.intruded}, {Exclusive, History.unaware},
 }
 
 // Findings applies all rules to all calls.
@@ -200,6 +202,11 @@ func (h History) falselyDone(c Call) string {
 	return problemIf(c.Key != "" && !succeeded, "done although no function has succeeded")
 }
 
+func (h History) falselyFailed(c Call) string {
+	failed := c.Completes && c.Result == Succeeded && c.Returned != Never && c.Outcome != Ran
+	return problemIf(failed && !touches(h.life(c), h.faults(c, Down, Silent, LostWrites, Overload, Pause)), "failed although its work was completed under its lease")
+}
+
 func (h History) disturbed(c Call) string {
 	if c.Result != Stopped || c.Ended >= min(c.Due, c.Killed)-jitter {
 		return ""
@@ -230,11 +237,20 @@ func (h History) intruded(c Call) string {
 	for _, o := range h.rivals(c) {
 		overlaps := o.Began <= c.Began && c.Began < min(o.Ended, o.Killed, o.Exited)-jitter
 		unreported := o.Result == Stopped && o.Ended == o.Returned // a signal has ended it at an unknown time
-		if overlaps && !unreported && !touches(span{o.Called, c.Began}, h.faults(o, Down, Silent, LostWrites, Overload)) {
+		if overlaps && !unreported && !touches(span{o.Called, c.Began}, h.faults(o, Down, Silent, LostWrites, Overload, Pause)) {
 			return fmt.Sprintf("began while the function of call %d was running", o.ID)
 		}
 	}
 	return ""
+}
+
+// unaware excuses a store that has forgotten the lease, which its holder cannot know.
+func (h History) unaware(c Call) string {
+	if c.Key != "" || c.Outcome != Ran || touches(h.life(c), h.faults(c, LostWrites)) {
+		return ""
+	}
+	entered := slices.ContainsFunc(h.rivals(c), func(o Call) bool { return c.Began <= o.Began && o.Began < c.Ended-jitter })
+	return problemIf(entered, "returned normally although another call began meanwhile")
 }
 
 func problemIf(broken bool, format string, args ...any) string {

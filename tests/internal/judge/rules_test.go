@@ -174,6 +174,23 @@ var cases = []struct {
 	want:   "[counted] no attempts left after 0 of 1",
 	breach: func(_ *History, _, c *Call) { c.Key, c.Attempts, c.Returned, c.Outcome = "k", 1, 20*s, Exhausted },
 }, {
+	want:   "[counted] failed although its work was completed",
+	breach: func(_ *History, _, c *Call) { c.Completes = true; c.runs(20*s, 21*s, Succeeded) },
+	excuses: []edit{
+		fault(Pause, 20*s, 21*s), fault(Down, 20*s, 21*s),
+		func(_ *History, _, c *Call) { c.Outcome = Ran }, func(_ *History, _, c *Call) { c.Completes = false },
+	},
+	pretexts: []edit{fault(Drain, 20*s, 21*s)},
+}, {
+	want: "[exclusive] returned normally although another call began",
+	breach: func(h *History, other, c *Call) {
+		other.runs(0, 25*s, Succeeded)
+		c.runs(20*s, 21*s, Succeeded)
+		other.Outcome, h.Faults = Ran, []Fault{{Kind: Pause, From: 5 * s, To: 25 * s}}
+	},
+	excuses:  []edit{fault(LostWrites, 0, 10*s), func(_ *History, other, _ *Call) { other.Outcome = "error" }},
+	pretexts: []edit{fault(Silent, 5*s, 10*s)},
+}, {
 	want:     "[counted] done although",
 	breach:   func(h *History, _, c *Call) { h.isJob(c, Succeeded, 1); c.runs(20*s, 21*s, "failed") },
 	excuses:  []edit{func(_ *History, _, c *Call) { c.Result = Succeeded }},

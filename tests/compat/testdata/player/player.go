@@ -1,4 +1,4 @@
-// Command player makes the calls that TestFaults orders, with the Go SDK of release 0.5 or later.
+// Command player makes the calls that TestFaults orders, with the Go SDK of the working tree or the last release.
 //
 // Each line of its input is a JSON array of orders, which faults_players_test.go describes. The orders of a line run
 // one after another, and lines run concurrently. Each line of its output is "ID UNIX_SECONDS EVENT DETAIL".
@@ -6,7 +6,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,16 +18,18 @@ import (
 	"github.com/omnirelay/leadership/adapters/direct/etcddirect"
 	"github.com/omnirelay/leadership/adapters/direct/pgdirect"
 	"github.com/omnirelay/leadership/adapters/direct/redisdirect"
+	"github.com/omnirelay/leadership/adapters/shards"
 )
 
 type order struct {
-	ID, Attempts               int
-	Scope, Key                 string
-	Timeout, TTL, Cancel, Work float64
-	NoWait, Fail, Deaf, Exit   bool
+	ID, Attempts                     int
+	Scope, Key, Quiet, Shard         string
+	Timeout, TTL, Cancel, Work       float64
+	NoWait, Fail, Deaf, Finish, Exit bool
 }
 
-type function = func(context.Context, client.Token) error
+// markFinished is set by unreleased.go, which the last release cannot compile.
+var markFinished func(context.Context)
 
 // shared is opened by the first call, which must be the only one until its function has begun.
 var shared *client.Client
@@ -87,20 +88,58 @@ func (o order) call(ctx context.Context) (ran bool, err error) {
 		}
 	}
 	scope := client.Scope{ID: o.Scope, NoWait: o.NoWait}
-	if o.Key == "" {
-		return true, lock(ctx, scope, o.work)
+	work := func(led context.Context, _ client.Token) error {
+		if o.Finish {
+			defer markFinished(led)
+		}
+		if o.Quiet == "own" {
+			return o.work(ctx)
+		}
+		return o.work(led)
 	}
-	return shared.RunJob(ctx, client.Job{Scope: scope, Key: o.Key, Attempts: o.Attempts}, o.work)
+	switch {
+	case o.Shard != "":
+		return true, o.ownShard(ctx)
+	case o.Key == "":
+		return true, shared.Lock(ctx, scope, work)
+	}
+	return shared.RunJob(ctx, client.Job{Scope: scope, Key: o.Key, Attempts: o.Attempts}, work)
 }
 
-func (o order) work(ctx context.Context, _ client.Token) error {
+func (o order) ownShard(ctx context.Context) error {
+	set, err := shards.Open(ctx, shared, o.Scope, 1)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	workIn := func(stage string) {
+		if stage == o.Shard {
+			time.Sleep(seconds(o.Work))
+		}
+	}
+	go func() {
+		call := func(context.Context) error { o.report("cancelled"); stop(); workIn("call"); return nil }
+		for set.Do(context.Background(), "key", call) != nil && ctx.Err() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+	return set.RunAndDrain(ctx, 20*time.Second, shards.Callbacks{
+		Gained: func(context.Context, int, client.Token) error { o.report("began"); return nil },
+		Lost:   func(context.Context, int, client.Token) { workIn("lost"); o.report("ended succeeded") },
+	})
+}
+
+func (o order) work(ctx context.Context) error {
 	o.report("began")
 	if o.Deaf {
 		ctx = context.Background()
 	}
 	select {
 	case <-ctx.Done():
-		o.report("ended stopped")
+		if o.report("ended stopped"); o.Quiet != "" {
+			return nil
+		}
 		return context.Cause(ctx)
 	case <-time.After(seconds(o.Work)):
 	}
@@ -123,22 +162,4 @@ func open(ctx context.Context, ttl time.Duration) (*client.Client, error) {
 		return redisdirect.Open(ctx, url, options)
 	}
 	return pgdirect.Open(ctx, url, options)
-}
-
-// lock uses Run in release 0.5, which has no Lock. That release therefore refuses concurrent locks of one scope.
-func lock(ctx context.Context, scope client.Scope, f function) error {
-	if c, ok := any(shared).(interface {
-		Lock(context.Context, client.Scope, function) error
-	}); ok {
-		return c.Lock(ctx, scope, f)
-	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	result := errors.New("gave up")
-	err := shared.Run(ctx, []client.Scope{scope}, func(ctx context.Context, t client.Token) error {
-		defer stop()
-		result = f(ctx, t)
-		return nil
-	})
-	return cmp.Or(err, result)
 }

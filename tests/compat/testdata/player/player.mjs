@@ -6,18 +6,43 @@ const leadership = await import(process.env.COMPAT_MEMBER)
 
 const report = (order, event) => console.log(`${order.ID} ${Date.now() / 1000} ${event.replaceAll('\n', ' ')}`)
 
-async function work(order, lease) {
+function sleep(order, lease, signal) {
+  if (order.Deaf) return delay(order.Work * 1000, true)
+  return order.Quiet === 'own' ? delay(order.Work * 1000, true, { signal }).catch(() => false) : lease.sleep(order.Work * 1000)
+}
+
+async function work(order, lease, signal) {
   report(order, 'began')
-  const held = await (order.Deaf ? delay(order.Work * 1000, true) : lease.sleep(order.Work * 1000))
-  const result = !held ? 'stopped' : order.Fail ? 'failed' : 'succeeded'
+  const result = !await sleep(order, lease, signal) ? 'stopped' : order.Fail ? 'failed' : 'succeeded'
   report(order, `ended ${result}`)
-  if (result !== 'succeeded') throw new Error(`the work ${result}`)
+  if (order.Finish) lease.markFinished()
+  if (result !== 'succeeded' && !order.Quiet) throw new Error(`the work ${result}`)
+}
+
+async function ownShard(order, { store, member }) {
+  const set = new leadership.Shards(order.Scope, 1, { store, member }), stop = new AbortController()
+  const workIn = stage => delay(stage === order.Shard ? order.Work * 1000 : 0)
+  const serve = async () => {
+    while (!set.owns('key')) await delay(50)
+    await set.serving('key', () => {
+      report(order, 'cancelled')
+      stop.abort()
+      return workIn('call')
+    })
+  }
+  await Promise.all([serve(), set.run({
+    gained: () => report(order, 'began'),
+    lost: () => workIn('lost').then(() => report(order, 'ended succeeded')),
+    signal: stop.signal,
+  })])
+  return 'ran'
 }
 
 async function call(order, signal) {
   const options = { signal, store: process.env.OMNIRELAY_STORE || undefined, member: 'caller', wait: !order.NoWait, timeout: Math.ceil(order.Timeout * 1000) || undefined }
   if (order.TTL) options.ttl = order.TTL * 1000
-  const run = lease => work(order, lease)
+  if (order.Shard) return ownShard(order, options)
+  const run = lease => work(order, lease, signal)
   if (!order.Key) return leadership.lead(order.Scope, run, options).then(() => 'ran')
   const { ran } = await leadership.once(order.Scope, order.Key, run, { ...options, attempts: order.Attempts || undefined })
   return ran ? 'ran' : 'skipped'

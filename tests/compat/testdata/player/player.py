@@ -26,7 +26,7 @@ def options(order):
 def end_work(order, held):
     result = "stopped" if not held else "failed" if order.Fail else "succeeded"
     report(order, f"ended {result}")
-    if result != "succeeded":
+    if result != "succeeded" and not order.Quiet:
         raise RuntimeError(f"the work {result}")
 
 
@@ -40,7 +40,9 @@ def call(order, **more):
         report(order, "began")
         if order.Deaf:
             time.sleep(order.Work)
-        end_work(order, order.Deaf or lease.sleep(order.Work))
+        end_work(order, order.Deaf or (not more["stop"].wait(order.Work) if order.Quiet == "own" else lease.sleep(order.Work)))
+        if order.Finish:
+            lease.mark_finished()
 
     if order.Key:
         return leadership.once(order.Scope, order.Key, work, **options(order), **more)[0]
@@ -49,7 +51,32 @@ def call(order, **more):
     return True
 
 
+def own_shard(order):
+    shards = leadership.Shards(order.Scope, 1, **{name: value for name, value in options(order).items() if name != "wait"})
+    stop = threading.Event()
+
+    def work_in(stage):
+        time.sleep(order.Work if stage == order.Shard else 0)
+
+    def serve():
+        while not shards.owns("key"):
+            time.sleep(0.05)
+        with shards.serving("key"):
+            cancel(order, stop.set)
+            work_in("call")
+
+    def lost(*_):
+        work_in("lost")
+        report(order, "ended succeeded")
+
+    threading.Thread(target=serve, daemon=True).start()
+    shards.run(gained=lambda *_: report(order, "began"), lost=lost, stop=stop)
+    return True
+
+
 def call_with_event(order):
+    if order.Shard:
+        return own_shard(order)
     if not order.Cancel:
         return call(order)
     stop = threading.Event()
@@ -78,6 +105,8 @@ async def call_in_task(order):
             await asyncio.sleep(order.Work)
         except asyncio.CancelledError:
             report(order, "ended stopped")
+            if order.Quiet:
+                return
             raise
         end_work(order, True)
 
