@@ -150,6 +150,7 @@ func (p *proc) holdStubbornly(c *client.Client, k task, r *rand.Rand) {
 	stopWaiting := func() { w.with(func() { waiting.to = min(waiting.to, w.now()) }) }
 	w.with(func() { w.campaigns = append(w.campaigns, waiting) })
 	defer context.AfterFunc(ctx, stopWaiting)()
+	var mustFail, mayFail bool
 	ran, err := k.callWith(ctx, c, func(ctx context.Context, token client.Token) error {
 		stopWaiting()
 		t := p.enter(ctx, token)
@@ -158,16 +159,25 @@ func (p *proc) holdStubbornly(c *client.Client, k task, r *rand.Rand) {
 		if r.IntN(4) == 0 {
 			defer time.AfterFunc(upTo(r, k.takes), cancel).Stop()
 		}
-		if t.work(k.takes) {
-			return nil
+		done := t.work(k.takes)
+		if !done {
+			t.useMargin()
+			t.windDown(r)
 		}
-		t.useMargin()
-		t.windDown(r)
-		return errStopped
+		w.with(func() {
+			replaced := slices.ContainsFunc(w.tenures[t.scope], func(o *tenure) bool { return o.fence > t.fence && o.from < w.now()-reportLag })
+			mustFail, mayFail = k.lock && replaced || !k.lock && !done, !k.lock || w.mayBeReplaced(t)
+		})
+		return nil // the SDK must tell whether the work counts
 	})
-	if !ran && p.ctx.Err() == nil {
-		w.with(func() { w.breach(ruleTrue, k.Scope.ID, "the call of %s returns without its function: %v", p, err) })
-	}
+	w.with(func() {
+		switch {
+		case !ran && p.ctx.Err() == nil:
+			w.breach(ruleTrue, k.Scope.ID, "the call of %s returns without its function: %v", p, err)
+		case ran && !p.dead.Load() && (err == nil && mustFail || err != nil && !mayFail):
+			w.breach(ruleTrue, k.Scope.ID, "the function of %s has returned nil, and its call %v", p, err)
+		}
+	})
 }
 
 func (p *proc) ownStubbornly(c *client.Client) {
