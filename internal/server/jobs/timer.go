@@ -52,9 +52,10 @@ func (s *Server) checkTimer(ctx context.Context, r *controlpb.AwaitKeyRequest) e
 	case length <= shortestLocalPeriod || h.Knows(recordedPeriod(h, next)):
 		return nil
 	case !fired.Before(localEnd) && succeededBefore(h, work, localEnd):
-		return core.Invalid("timeZone", "the job was not run, and may miss a run: this start is %s after an earlier one in local time, but both "+
-			"are in the UTC period %s, which has succeeded; start it again with the time zone of its timer (--time-zone, or the job's option), "+
-			"or with the zone UTC if another start will follow", schedule, work.Key)
+		return core.Invalid("timeZone", "the job was not run: its UTC period %s has succeeded, although this start is %s after an earlier one in "+
+			"local time; if this start was an extra one or another will follow, no run is lost, and the zone UTC (--time-zone, or the job's option) "+
+			"skips such starts; only if the next run is due now, start it again with the time zone of its timer, which runs it at once "+
+			"even if that repeats the work", work.Key, schedule)
 	case fired.Before(localEnd) && localEnd.Sub(fired) <= announceWithin && fired.Sub(start) >= end.Sub(localEnd) && succeededBefore(h, work, fired):
 		return s.prepareWait(ctx, next, true) // this timer's next firing is in the next period
 	}
