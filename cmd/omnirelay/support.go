@@ -38,7 +38,8 @@ func newSupportCommand() *cobra.Command {
 	cmd := newLeaf("support-bundle [FILE]", "Collect the status, settings, metrics and profiles of all nodes into one archive",
 		`Writes a .tar.gz archive for a bug report or a post-mortem. It holds the verdict of omnirelay status, and each
 node's status, settings, metrics, recent audit records and Go profiles. Settings and profiles need an admin
-certificate. The archive holds no keys, passwords or logs, but it shows host names, scopes, members and labels.
+certificate. The archive holds no private keys, passwords, logs or error texts of jobs, but it shows host names, scopes,
+members, labels, the keys of jobs and --why reasons.
 
 For a node that is down, run the command on its machine with --config; that needs no cluster file. Parts that
 cannot be collected are listed in `+support.MissingFile+`, and the exit code is 0 once the archive is written.
@@ -147,6 +148,7 @@ func (s *supportCommand) addCluster(ctx context.Context, b *support.Bundle) {
 		slow := time.AfterFunc(min(perNode, a.timeout/2), func() { a.note("%s has not answered yet; waiting up to %v for it", name, a.timeout) })
 		defer slow.Stop()
 		a.look(ctx, v, a.timeout)
+		support.OmitErrors(v.Status)
 	})
 	s.addVerdict(b, views)
 	for _, v := range views {

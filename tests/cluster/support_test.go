@@ -73,10 +73,16 @@ func secretsIn(t *testing.T, dir string) (secrets []string) {
 // A support bundle holds no secret.
 func TestSupportBundle(t *testing.T) {
 	t.Parallel()
-	const querySecret = "hunter2"
-	const settings = `access: {bearer: {jwks: "https://localhost:0/keys?key=` + querySecret + `"}}` + "\n"
+	const querySecret, jobError = "hunter2", "code 77"
+	const settings = `access: {grants: [{match: "spiffe://cluster-test/member/*", scopes: [billing]}], ` +
+		`bearer: {jwks: "https://localhost:0/keys?key=` + querySecret + `"}}` + "\n"
 	c := harness.New(t, harness.Options{Gossip: true, Settings: settings})
-	secrets := append(secretsIn(t, filepath.Dir(c.ManifestPath())), querySecret, "PRIVATE KEY")
+	secrets := append(secretsIn(t, filepath.Dir(c.ManifestPath())), querySecret, "PRIVATE KEY", jobError)
+	own := memberFiles(t, c, "billing")
+	if out, code := harness.Output(t, time.Minute, "omnirelay", "run", "--cluster", c.ManifestPath(), "--ttl", "1m", "--scope", "billing", "--once", "v1",
+		"--cert", own.Cert, "--key", own.Key, "--", "sh", "-c", "exit 77"); code != 77 {
+		t.Fatalf("exit code %d: %s", code, out)
+	}
 	check := func(when string, want map[string]string, args ...string) {
 		t.Helper()
 		files := supportBundle(t, append([]string{"--cluster", c.ManifestPath()}, args...)...)
@@ -107,6 +113,7 @@ func TestSupportBundle(t *testing.T) {
 		}
 	}
 	check("a healthy cluster", want, "--cpu-profile", "1s")
+	check("a failed job", map[string]string{"status.txt": "while it ran v1: (omitted)"}, "--cpu-profile", "0s")
 
 	c.Nodes[1].Kill()
 	c.Nodes[2].Kill()

@@ -21,11 +21,13 @@ type part struct {
 	refusalCounts bool
 	// extra is the time that the node needs beyond the usual timeout.
 	extra time.Duration
+	// rewrite removes from the answer what the archive must not hold. It may be nil.
+	rewrite func([]byte) ([]byte, error)
 }
 
 // reads may wait for the node's main loop, which may be stuck. They are therefore requested in parallel.
 var reads = []part{
-	{name: "status.json", paths: []string{"/control/status"}},
+	{name: "status.json", paths: []string{"/control/status"}, rewrite: rewriting(OmitErrors)},
 	{name: "ready.json", paths: []string{"/readyz"}, refusalCounts: true},
 	{name: "settings.json", paths: []string{"/debug/settings"}},
 	{name: "metrics.txt", paths: []string{"/metrics"}},
@@ -33,7 +35,7 @@ var reads = []part{
 	{name: "scopes.json", paths: []string{"/control/scopes?pageSize=1000"}},
 	{name: "sessions.json", paths: []string{"/control/sessions?pageSize=1000"}},
 	// The first route needs no majority. The second needs no administrator.
-	{name: "audit.json", paths: []string{"/debug/audit", "/control/audit?limit=1000"}},
+	{name: "audit.json", paths: []string{"/debug/audit", "/control/audit?limit=1000"}, rewrite: rewriting(omitErrorsOfRecords)},
 }
 
 // snapshots are requested one after another, because a node takes one at a time.
@@ -68,6 +70,9 @@ func (f Fetcher) AddNode(ctx context.Context, b *Bundle, name, baseURL string) {
 		all.Go(func() {
 			for _, p := range parts {
 				content, err := f.fetch(ctx, baseURL, p)
+				if err == nil && p.rewrite != nil {
+					content, err = p.rewrite(content)
+				}
 				b.Add(directory+p.name, content, err)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/monitor/health"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // unpack returns the files of a bundle's archive.
@@ -90,10 +96,10 @@ func TestACallerThatIsNoAdministratorGetsTheOtherParts(t *testing.T) {
 		if strings.HasPrefix(r.URL.Path, "/debug/") {
 			http.Error(w, `{"detail":"needs the role mesh.admin"}`, http.StatusForbidden)
 		} else {
-			_, _ = io.WriteString(w, r.URL.Path)
+			fmt.Fprintf(w, `{"records": [{"why": %q}]}`, r.URL.Path)
 		}
 	}, "a")
-	if files["nodes/a/audit.json"] != "/control/audit" ||
+	if !strings.Contains(files["nodes/a/audit.json"], `"/control/audit"`) ||
 		!strings.Contains(files[MissingFile], "/debug/settings answered 403 Forbidden: needs the role mesh.admin") {
 		t.Errorf("the bundle has %q", files)
 	}
@@ -102,7 +108,7 @@ func TestACallerThatIsNoAdministratorGetsTheOtherParts(t *testing.T) {
 func TestANodeControlsNeitherPathsNorSize(t *testing.T) {
 	names := []string{"../../etc", "..", "", "a", "a", "a-2", strings.Repeat("x", 1000)}
 	statuses := 0
-	for name := range collect(t, func(http.ResponseWriter, *http.Request) {}, names...) {
+	for name := range collect(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }, names...) {
 		if name != MissingFile && (filepath.ToSlash(filepath.Clean(name)) != name || strings.Count(name, "/") != 2 || len(name) > 100) {
 			t.Errorf("the archive has %q", name)
 		}
@@ -130,6 +136,45 @@ func TestErrorsQuoteNoSecret(t *testing.T) {
 	missing := unpack(t, b)[MissingFile]
 	if strings.Contains(missing, secret) || !strings.Contains(missing, "line 3") || !strings.Contains(missing, "@proxy") {
 		t.Errorf("%s has:\n%s", MissingFile, missing)
+	}
+}
+
+func TestTheErrorsOfRunsAreOmitted(t *testing.T) {
+	const secret = "hunter2"
+	failed := core.Details{Process: "web-1", Run: core.RunDetails{Key: "v1", Attempt: 1, Result: core.RunFailed, Error: "login as " + secret + " label=" + secret}}
+	status := wire.JSON(&controlpb.ReadStatusResponse{
+		JobProblems: []*controlpb.JobProblem{{Scope: "billing", Error: secret}},
+		Findings:    []*controlpb.Finding{{Code: string(health.BackupFailed), What: secret}, {Code: string(health.BackupOverdue), What: "kept"}},
+	})
+	audit := wire.JSON(&controlpb.ReadAuditResponse{Records: []*controlpb.AuditRecord{
+		wire.AuditRecordProto(&core.Record{Kind: uint32(core.EventSteppedDown), Subject: failed.String()}),
+		wire.AuditRecordProto(&core.Record{Kind: uint32(core.EventJobChanged), Reason: core.ReasonLateResult, Subject: failed.String()}),
+	}})
+	for name, c := range map[string]struct {
+		edit func([]byte) []byte
+		want map[string]string
+	}{
+		"this release": {bytes.Clone, map[string]string{"nodes/a/status.json": `"what":"kept"`, "nodes/a/audit.json": "process=web-1 key=v1 attempt=1"}},
+		"an unknown field": {
+			func(b []byte) []byte { return append([]byte(`{"newer": "`+secret+`",`), b[1:]...) },
+			map[string]string{"nodes/a/status.json": `"billing"`, "nodes/a/audit.json": `"error":"` + omitted},
+		},
+		"a damaged answer": {func(b []byte) []byte { return append(b, secret...) }, map[string]string{MissingFile: "audit.json: the answer is unreadable"}},
+	} {
+		files := collect(t, func(w http.ResponseWriter, r *http.Request) {
+			if answer := map[string][]byte{"/control/status": status, "/debug/audit": audit}[r.URL.Path]; answer != nil {
+				_, _ = w.Write(c.edit(bytes.Clone(answer)))
+			}
+		}, "a")
+		for file, content := range files {
+			if strings.Contains(content, secret) || !strings.Contains(content, c.want[file]) {
+				t.Errorf("%s: %s has %s", name, file, content)
+			}
+			delete(c.want, file)
+		}
+		if len(c.want) > 0 {
+			t.Errorf("%s: the bundle lacks %v", name, c.want)
+		}
 	}
 }
 
