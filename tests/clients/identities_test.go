@@ -216,9 +216,13 @@ func pageNotes(t *testing.T, cluster string) string {
 	must(t, cmd.Start())
 	stop := func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
 	t.Cleanup(stop)
-	address, err := bufio.NewReader(out).ReadString('\n')
-	must(t, err)
-	response, err := http.Get(strings.TrimSpace(address) + "/control/leaders")
+	address := ""
+	for lines := bufio.NewReader(out); address == ""; {
+		line, err := lines.ReadString('\n')
+		must(t, err)
+		address = harness.PageURL(line)
+	}
+	response, err := http.Get(address + "/control/leaders")
 	must(t, err)
 	must(t, response.Body.Close())
 	stop()

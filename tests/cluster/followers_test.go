@@ -70,7 +70,7 @@ func TestFollowersMoveToARenewedCertificate(t *testing.T) {
 	for _, output := range outputs {
 		awaitOutput(output, "global-control")
 	}
-	page, _, _ := strings.Cut(string(awaitOutput(follow("mesh page --port 0"), "\n")), "\n")
+	page := harness.PageURL(string(awaitOutput(follow("mesh page --port 0"), "#key=")))
 	get := func(path string) *http.Response {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, page+path, nil)
 		check(err)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -180,11 +179,8 @@ func (s *site) startPage() {
 	s.background(log, "mesh", "page")
 	harness.Await(s.t, 10*time.Second, "the page's address", func() error {
 		text := string(contents(s.t, log))
-		for line := range strings.Lines(text) {
-			if u, err := url.Parse(strings.TrimSpace(line)); err == nil && u.Scheme == "http" {
-				s.page = "http://" + u.Host
-				return nil
-			}
+		if s.page = harness.PageURL(text); s.page != "" {
+			return nil
 		}
 		return errors.New(text)
 	})

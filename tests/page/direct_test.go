@@ -39,6 +39,10 @@ func TestThePageInDirectMode(t *testing.T) {
 	}
 	page := harness.StartOfUser(t, t.TempDir(), harness.Omnirelay().Path, "mesh", "page", "--store", store)
 	b := visit(t, page.Awaits("http://")[0])
+	b.await("a request for the key", text("#troubles")+`.includes('open the link that omnirelay mesh page printed') && `+
+		text("#state")+` === 'not live: this page needs its key' && !`+text("main")+`.includes('steady')`)
+	b.picture("locked")
+	b.run(`location.hash = 'key=` + keyOf(page) + `'`)
 	b.await("three problems", text("#verdict")+` === 'degraded: 3 problems' && `+leader("steady")+` === 'sleep/web'`)
 	b.await("a store and no node", `/^Store\s+Name\s+State\s+redis\s+healthy/.test(`+text("#node-list")+`)`)
 	b.await("no word on backups", text("#backup")+` === ''`)

@@ -89,7 +89,7 @@ func TestThePageThroughOutages(t *testing.T) {
 	if _, err := chromedp.Call(b.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: throttling}); err != nil {
 		t.Fatal(err)
 	}
-	b.do(chromedp.Navigate("http://" + link.Address()))
+	b.do(chromedp.Navigate("http://" + link.Address() + "/#key=" + keyOf(server)))
 	b.await("a healthy cluster", allCurrent+` && document.title.startsWith('healthy')`)
 
 	b.hide()

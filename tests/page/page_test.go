@@ -43,6 +43,13 @@ func open(t *testing.T, dev *harness.Dev) *browser {
 	return visit(t, linkOf(t, dev))
 }
 
+// keyOf returns the key that omnirelay mesh page prints.
+func keyOf(page *harness.UserProgram) string {
+	words := page.Awaits("#key=")
+	_, key, _ := strings.Cut(words[len(words)-1], "#key=")
+	return key
+}
+
 // linkOf returns the link that leaderd dev prints.
 func linkOf(t *testing.T, dev *harness.Dev) string {
 	t.Helper()

@@ -97,6 +97,22 @@ func (d *directStore) background(cmd *exec.Cmd) (_ *harness.Process, lastWord fu
 	}
 }
 
+// page starts a mesh page, and returns its address with the key.
+func (d *directStore) page() (_ *harness.Process, address string) {
+	file, err := os.Create(filepath.Join(d.TempDir(), "out"))
+	must(d, err)
+	defer file.Close()
+	cmd := d.command("mesh", "page")
+	cmd.Stdout, cmd.Stderr = file, file
+	process := harness.Start(d, cmd)
+	poll.Until(d, "the page's link", func() bool {
+		text, _ := os.ReadFile(file.Name())
+		address = harness.PageURL(string(text))
+		return address != ""
+	})
+	return process, address
+}
+
 // worker starts a mesh run, and waits until it campaigns. above waits until it leads.
 func (d *directStore) worker(name string) (_ *harness.Process, above func(uint64) uint64) {
 	p, fence := d.background(d.command("mesh", "run", "-q", "--ttl", "8s", "--scope", "work", "--name", name, "--",
@@ -138,9 +154,9 @@ func TestDirectCommands(t *testing.T) {
 		d.says(0, "", "mesh assignments clear job")
 		d.says(0, "process-exited", "mesh leaders audit --verify")
 
-		page, address := d.background(d.command("mesh", "page"))
+		page, address := d.page()
 		for path, want := range map[string]string{"/": "<html", "/verdict.json": `"direct mode"`, "/control/leaders": fmt.Sprint(fence)} {
-			answer, err := harness.Ask(http.DefaultClient, time.Minute, http.MethodGet, address()+path, nil, nil)
+			answer, err := harness.Ask(http.DefaultClient, time.Minute, http.MethodGet, address+path, nil, nil)
 			if err != nil || !strings.Contains(string(answer.Body), want) {
 				d.Errorf("the page's %s lacks %s: %v", path, want, err)
 			}

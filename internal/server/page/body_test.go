@@ -29,7 +29,7 @@ func TestOnlyAStalledRequestIsCut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork(time.Millisecond)
 		defer network.Close()
-		server := newServer(requireKey("key", Proxy([]string{"127.0.0.1:1"}, nil, nil, func(http.RoundTripper) http.RoundTripper { return slowStream{} })))
+		server := newServer(requireKey("key", LocalUsers, Proxy([]string{"127.0.0.1:1"}, nil, nil, func(http.RoundTripper) http.RoundTripper { return slowStream{} })))
 		defer func() { _ = server.Close() }()
 		listener := network.Listen("page:80")
 		go func() { _ = server.Serve(listener) }()

@@ -1,4 +1,4 @@
-// The key that `omnirelay mesh page` and `leaderd dev` print in their link, and require for every change.
+// The key that `omnirelay mesh page` and `leaderd dev` print in their link. Both require it for changes, and the first also for reads.
 // It is kept in localStorage, which belongs to one port. A cookie would also be sent to other users' ports.
 
 const item = 'key'
@@ -16,18 +16,19 @@ export function keepKey(key) {
   }
 }
 
-/**
- * keyHeader returns the header that carries the key, if there is a key. Another tab may have stored a newer one.
- * @returns {Record<string, string>}
- */
-export function keyHeader() {
-  let key
+/** currentKey returns the key, or an empty text. Another tab may have stored a newer one. */
+export function currentKey() {
   try {
-    key = unstored || localStorage.getItem(item)
+    return unstored || (localStorage.getItem(item) ?? '')
   } catch {
-    return {}
+    return ''
   }
-  return key ? { Authorization: 'Bearer ' + key } : {}
 }
 
-export const lacksKey = () => servedByCommand && !keyHeader().Authorization
+/**
+ * keyHeader returns the header that carries the key, if there is a key.
+ * @returns {Record<string, string>}
+ */
+export const keyHeader = () => currentKey() ? { Authorization: 'Bearer ' + currentKey() } : {}
+
+export const lacksKey = () => servedByCommand && !currentKey()

@@ -15,10 +15,10 @@ import (
 	"github.com/omnirelay/leadership/wire"
 )
 
-// listen starts a server whose handler answers with the Authorization header that it got.
-func listen(t *testing.T) (s *Server, key string) {
-	s, err := Listen("127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, r.Header.Get("Authorization"))
+// listen starts a server whose handler answers with the Authorization header and the parameter key that it got.
+func listen(t *testing.T, readers Readers) (s *Server, key string) {
+	s, err := Listen("127.0.0.1:0", readers, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.Header.Get("Authorization")+r.URL.Query().Get("key"))
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -52,8 +52,8 @@ func send(t *testing.T, s *Server, request, authorization string) (status int, b
 }
 
 func TestChangesAndDebugRoutesNeedTheKey(t *testing.T) {
-	s, key := listen(t)
-	_, earlier := listen(t)
+	s, key := listen(t, LocalUsers)
+	_, earlier := listen(t, LocalUsers)
 	basic := func(pair string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(pair)) }
 	for _, request := range []string{
 		"POST /control/scopes/retire", "PUT /metrics", "PATCH /", "DELETE /control/leaders", "get /metrics",
@@ -70,7 +70,7 @@ func TestChangesAndDebugRoutesNeedTheKey(t *testing.T) {
 			}
 		}
 		for _, right := range []string{"Bearer " + key, "bearer " + key, basic(":" + key), basic("pprof:" + key)} {
-			if status, forwarded := send(t, s, request, right); status != http.StatusOK || len(forwarded) > 0 {
+			if status, forwarded := send(t, s, strings.TrimSuffix(request, "?key="+key), right); status != http.StatusOK || len(forwarded) > 0 {
 				t.Errorf("%s with %q: %d, and the handler got %q", request, right, status, forwarded)
 			}
 		}
@@ -80,9 +80,33 @@ func TestChangesAndDebugRoutesNeedTheKey(t *testing.T) {
 	}
 }
 
-func TestOrdinaryReadsNeedNoKey(t *testing.T) {
-	s, _ := listen(t)
-	for _, request := range []string{"GET /", "GET /page.js", "GET /metrics", "HEAD /metrics", "GET " + VerdictPath, "GET /control/leaders?scope=/debug/"} {
+func TestOnlyFilesMetricsAndProbesAreOpenToOthersThanKeyHolders(t *testing.T) {
+	s, key := listen(t, KeyHolders)
+	check := func(request, authorization string, want int) {
+		t.Helper()
+		if status, body := send(t, s, request, authorization); status != want || status == http.StatusOK && len(body) > 0 {
+			t.Errorf("%s with %q: %d %s", request, authorization, status, body)
+		}
+	}
+	for _, request := range []string{"GET /", "GET /page.js", "GET /page.css", "GET /metrics", "HEAD /metrics", "GET /healthz", "GET /readyz"} {
+		check(request, "", http.StatusOK)
+	}
+	for _, request := range []string{
+		"GET " + VerdictPath, "GET " + eventsPath, "GET /control/jobs", "GET /control/audit", "HEAD /control/status", "POST /metrics",
+		"GET /metrics/../control/jobs", "GET /page.js/%2e%2e/control/jobs", "GET /control/jobs?/metrics", "GET /unknown.js",
+	} {
+		check(request, "", http.StatusForbidden)
+		check(request, "Bearer old", http.StatusForbidden)
+		check(request, "Bearer "+key, http.StatusOK)
+	}
+	check("GET "+eventsPath+"?key="+key, "", http.StatusOK)
+	check("GET "+eventsPath+"?key=old", "", http.StatusForbidden)
+	check("GET /control/jobs?key="+key, "", http.StatusForbidden)
+}
+
+func TestLocalUsersNeedNoKeyForOrdinaryReads(t *testing.T) {
+	s, _ := listen(t, LocalUsers)
+	for _, request := range []string{"GET /", "GET /page.js", "GET /metrics", "HEAD /metrics", "GET " + VerdictPath, "GET /control/leaders?scope=/debug/", "GET " + eventsPath + "?key=old"} {
 		if status, forwarded := send(t, s, request, "Bearer old"); status != http.StatusOK || len(forwarded) > 0 {
 			t.Errorf("%s: %d, and the handler got %q", request, status, forwarded)
 		}

@@ -13,14 +13,14 @@ type Server struct {
 }
 
 // Listen passes the requests of this machine's browsers to a handler, such as [Proxy], until the server is closed.
-// Whoever reaches the address may read, so it must be a loopback address. Other requests need the key in [Server.Link].
-func Listen(address string, handler http.Handler) (*Server, error) {
+// It does not use TLS, so address must be a loopback address. Changes always need the key in [Server.Link].
+func Listen(address string, readers Readers, handler http.Handler) (*Server, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	key := rand.Text()
-	server := newServer(onlyLocal(requireKey(key, handler)))
+	server := newServer(onlyLocal(requireKey(key, readers, handler)))
 	server.Addr = listener.Addr().String()
 	go func() { _ = server.Serve(listener) }() // until it is closed
 	return &Server{http: server, key: key}, nil

@@ -26,6 +26,9 @@ func paths() map[string]string {
 	return all
 }
 
+// fileAt returns the file that is served at a path, or "".
+func fileAt(path string) string { return cmp.Or(Paths[path], Paths[path+"{$}"]) }
+
 // policy lets the page load and ask nothing but its own node, and nobody frame it.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
@@ -41,7 +44,7 @@ func Serve(w http.ResponseWriter, r *http.Request, file string) {
 // and sends the key even if the nodes run a release whose page does not.
 func withOwnFiles(next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		file := cmp.Or(Paths[r.URL.Path], Paths[r.URL.Path+"{$}"])
+		file := fileAt(r.URL.Path)
 		if file == "" || r.Method != http.MethodGet {
 			next(w, r)
 			return

@@ -83,7 +83,7 @@ export function parse(text) {
  * @param {string} url
  * @param {RequestInit} options
  */
-async function request(url, options = {}) {
+async function request(url, options) {
   const { answer, text } = await exchange(url, options), data = parse(text)
   if (!answer.ok || !data) throw new Refusal(answer, data ?? {})
   if (url.startsWith('control/')) role = answer.headers.get('Leadership-Role') ?? ''
@@ -98,7 +98,7 @@ async function request(url, options = {}) {
 export async function get(path, query = {}) {
   const search = new URLSearchParams()
   for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, String(value))
-  return /** @type {Answers[Path]} */ (await request(search.size ? `${path}?${search.toString()}` : path))
+  return /** @type {Answers[Path]} */ (await request(search.size ? `${path}?${search.toString()}` : path, { headers: keyHeader() }))
 }
 
 /**

@@ -107,6 +107,11 @@ export class Source {
     this.#tell()
   }
 
+  /** endPause lets the next tick repeat a failed run. */
+  endPause() {
+    this.#pausedUntil = this.#failures = 0
+  }
+
   /** stop ends the runs and the calls of the watchers. */
   stop() {
     sources.delete(this)

@@ -1,6 +1,7 @@
 // The stream of events, which reports each change as it happens. It is replaced when it ends or falls silent.
 
 /** @import { Change, Get } from './types.js' */
+import { currentKey } from './key.js'
 import { membersRevision, membersSource } from './members.js'
 import { parse, silentForMs } from './requests.js'
 import { catchingUp, loading, Source } from './source.js'
@@ -50,7 +51,8 @@ const eventOf = message => /** @type {Change} */ (parse(message.data))
 function open() {
   const outdated = stream ? '' : heardAt ? catchingUp : loading
   close()
-  const mine = stream = new EventSource('control/events/leadership')
+  const key = currentKey() // an EventSource cannot send a header
+  const mine = stream = new EventSource('control/events/leadership' + (key && `?key=${encodeURIComponent(key)}`))
   heardAt = performance.now()
   return new Promise((resolve, reject) => {
     const watchdog = setInterval(() => { if (stream !== mine || performance.now() - heardAt > silentForMs) fail() }, 1000)

@@ -38,11 +38,21 @@ const serverAdvice = 'the cluster may be healthy; ' + (servedByCommand
   ? 'check the command that serves this page, such as `omnirelay mesh page`, or restart it and open its new link'
   : `check or restart the node at ${location.host}, which serves this page, or open the page of another node`)
 
+const keyTrouble = {
+  what: 'this page needs its key',
+  todo: 'open the link that `omnirelay mesh page` printed when it started; the link ends in `#key=…`, and changes at every start',
+}
+
 export const verdictSource = new Source(async get => {
   try {
     verdict = await get('verdict.json')
   } catch (error) {
     if (error instanceof Refusal && error.code === 'overloaded' && verdict !== none) throw error // the last verdict is only stale
+    if (error instanceof Refusal && error.field === 'key') {
+      verdict = { ...none, troubles: [keyTrouble] }
+      Source.setOutage(keyTrouble.what) // the timeline shows no outage for this
+      throw error
+    }
     const why = describe(error)
     const trouble = why === serverDown ? { what: why, todo: serverAdvice } : { what: 'this page cannot check the cluster', todo: why }
     verdict = { ...none, troubles: [trouble] }
@@ -95,7 +105,7 @@ function draw() {
   $('problems').hidden = troubles.length + notes.length === 0
   update($('problems-title'), troubles.length ? 'Problems' : 'Notes')
   update($('troubles'), [...troubles.map(troubleLine), ...notes.map(note => element('li', {}, element('b', {}, ...withCode(note))))])
-  update($('troubles-hint'), $('troubles').textContent.includes('omnirelay ') ? clusterHint() : '')
+  update($('troubles-hint'), troubles[0] !== keyTrouble && $('troubles').textContent.includes('omnirelay ') ? clusterHint() : '')
   update($('backup'), backup ? [element('p', {}, backup.text)] : [])
   update($('load'), load.map(line => element('p', {}, line)))
   update($('nodes'), nodes.map(({ name, address, stage, state }) => element('tr', { data: { key: name || address } },
@@ -106,4 +116,5 @@ function draw() {
 }
 
 verdictSource.watch(draw) // not with the next frame, because a hidden tab has none and still shows its title
+addEventListener('hashchange', () => { if (verdict.troubles[0] === keyTrouble) verdictSource.endPause() }) // a pasted link does not reload the page
 document.addEventListener('freeze', () => { verdictSource.suspend('the browser has paused this tab') })

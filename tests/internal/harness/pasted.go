@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -81,4 +82,15 @@ func (p *UserProgram) Awaits(texts ...string) (words []string) {
 		return fmt.Errorf("it says\n%s", data)
 	})
 	return words
+}
+
+var pageLink = regexp.MustCompile(`http://(\S+)/#key=(\w+)\n`)
+
+// PageURL returns the address in the output of omnirelay mesh page, with the key as its password, so that requests to paths below
+// it are admitted. It returns "" until the link has been printed.
+func PageURL(output string) string {
+	if found := pageLink.FindStringSubmatch(output); found != nil {
+		return "http://:" + found[2] + "@" + found[1]
+	}
+	return ""
 }

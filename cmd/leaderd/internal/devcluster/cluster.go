@@ -172,5 +172,5 @@ func (c *devCluster) servePage() (*page.Server, error) {
 		nodes = append(nodes, n.HTTP)
 	}
 	proxy := page.Proxy(nodes, []string{"--cluster", filepath.Dir(c.Path())}, func() *tls.Config { return certificates.Client("") })
-	return page.Listen(c.page, proxy)
+	return page.Listen(c.page, page.LocalUsers, proxy)
 }
