@@ -56,26 +56,22 @@ func (a *admission) await(ctx context.Context, session core.SessionID) bool {
 	}
 }
 
-// keepJoined joins the set with each session of the client, until ctx ends or the cluster refuses. With each new session, it also
-// declares the shards again that the registry has lost. left is closed when no earlier run can still withdraw the count.
+// keepJoined joins the set with each session of the client, until ctx ends or the cluster refuses. The node then declares the
+// shards again that the registry has lost. left is closed when no earlier run can still withdraw the count.
 func (s *Set) keepJoined(ctx context.Context, a *admission, left <-chan struct{}) error {
 	defer close(a.over)
-	for next, first := left, true; ; first = false {
+	for next := left; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-next:
 		}
 		next = s.client.NextSession()
-		var err error
 		if session := s.client.LatestSession(); session != 0 {
-			err = retry(ctx, func(ctx context.Context) error { return s.join(ctx, a, session) }, mayPass)
-		}
-		if err == nil && !first {
-			err = retry(ctx, s.declare, mayPass)
-		}
-		if err != nil && ctx.Err() == nil {
-			return err
+			err := retry(ctx, func(ctx context.Context) error { return s.join(ctx, a, session) }, mayPass)
+			if err != nil && ctx.Err() == nil {
+				return err
+			}
 		}
 	}
 }
@@ -89,7 +85,7 @@ func (s *Set) join(ctx context.Context, a *admission, session core.SessionID) er
 		case code == core.CodeSessionEnded, code == core.CodeNotFound:
 			return nil // the client opens another
 		case status.Code(err) == codes.Unimplemented: // a node of 1.0 records no counts, so only the declared shards can be checked
-			if err := s.check(ctx); err != nil {
+			if err := s.declare(ctx); err != nil {
 				return err
 			}
 		case err != nil:

@@ -35,7 +35,7 @@ func TestANewSessionDoesNotListTheShards(t *testing.T) {
 		runShards(t, must(shards.Open(t.Context(), m, "orders", 600)))
 		c.Await("all shards", func() bool { return len(m.Held()) == 600 })
 		must(shards.Open(t.Context(), m, "orders", 600))
-		must(c.Registry().RetireScopes(t.Context(), &controlpb.RetireScopesRequest{Scopes: []string{"shard/orders/0123"}}))
+		c.lose("shard/orders/0123")
 		c.Cut("a")
 		time.Sleep(10 * time.Second)
 		c.Heal("a")

@@ -54,7 +54,7 @@ func ofOperator[R any](ctx context.Context, s *Server, may func(access.Caller) e
 // Execute has a command executed.
 func (s *Server) Execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
 	s.complete(c, caller)
-	if err := s.checkShare(c); err != nil {
+	if err := cmp.Or(s.checkShare(c), s.checkWorkersStopped(ctx, c)); err != nil {
 		return nil, err
 	}
 	c.CorrelationId = cmp.Or(c.CorrelationId, traceOf(ctx))

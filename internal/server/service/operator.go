@@ -6,6 +6,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/auth/access"
+	"github.com/omnirelay/leadership/internal/member/shardset"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -13,12 +14,22 @@ import (
 // DeclareScopes adds scopes, or changes them. For administrators, and for members that add what
 // they may stand for.
 func (s *Server) DeclareScopes(ctx context.Context, r *controlpb.DeclareScopesRequest) (*controlpb.DeclareScopesResponse, error) {
-	may := func(c access.Caller) error { return mayDeclare(c, r) }
+	may := func(c access.Caller) error {
+		if err := mayDeclare(c, r); err != nil || !r.GetOnlyNew() || len(r.GetScopes()) == 0 {
+			return err
+		}
+		first := r.GetScopes()[0] // a shard that states its count binds the whole set
+		name, _, _ := shardset.Split(first.GetId())
+		if count := shardset.StatedCount(first.GetId(), first.GetLabels()[shardset.LabelCount]); count > 0 {
+			return s.checkSetFits(ctx, name, count, first.GetLabels())
+		}
+		return nil
+	}
 	result, err := ofOperator(ctx, s, may, wire.DeclareScopesCommand, r)
 	return &controlpb.DeclareScopesResponse{Revision: result.GetRevision()}, err
 }
 
-// RetireScopes removes scopes. For administrators.
+// RetireScopes removes scopes, unless a live worker counts on one of them. For administrators.
 func (s *Server) RetireScopes(ctx context.Context, r *controlpb.RetireScopesRequest) (*controlpb.RetireScopesResponse, error) {
 	result, err := ofOperator(ctx, s, access.Caller.MayAdmin, wire.RetireScopesCommand, r)
 	return &controlpb.RetireScopesResponse{Revision: result.GetRevision()}, err

@@ -84,9 +84,16 @@ func (s *Server) declareNext(ctx, inTime context.Context, r *controlpb.DeclareSh
 		defer done()
 	}
 	summary, err := s.shardSummary(r.GetName()) // other nodes may have declared some meanwhile
-	if next := nextShards(r, summary); err == nil && len(next) > 0 {
-		_, err = s.DeclareScopes(ctx, shardDeclaration(r, next))
+	next := nextShards(r, summary)
+	if err != nil || len(next) == 0 {
+		return err
 	}
+	if r.GetUnlabelled() { // DeclareScopes knows a set only by its label
+		if err := s.checkSetFits(ctx, r.GetName(), int(r.GetCount()), nil); err != nil {
+			return err
+		}
+	}
+	_, err = s.DeclareScopes(ctx, shardDeclaration(r, next))
 	return err
 }
 

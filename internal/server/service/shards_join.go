@@ -30,7 +30,7 @@ func (s *Server) JoinShards(ctx context.Context, r *controlpb.JoinShardsRequest)
 		}
 	}
 	answer.Ready, err = s.completeSet(ctx, &controlpb.JoinShardsRequest{Name: r.GetName(), Count: r.GetCount(), Unlabelled: answer.Unlabelled}, summary)
-	if refused, is := errors.AsType[*core.Error](err); is && refused.Code == core.CodeLimit && r.GetSession() != 0 {
+	if refused, is := errors.AsType[*core.Error](err); is && refused.Code == core.CodeLimit && r.GetSession() != 0 && len(summary.GetRanges()) > 0 {
 		answer.Ready, err = true, nil // a full quota must not keep a running worker from the shards that exist
 	}
 	return answer, err

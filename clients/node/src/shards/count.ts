@@ -33,7 +33,7 @@ export class Membership {
 
   /**
    * Resolves when all shards are declared. With a session, the nodes then refuse every other count until that session ends.
-   * It throws like {@link checkCount}.
+   * It throws like {@link checkCount}. Without a session, it also throws Refused if the missing shards exceed a quota.
    */
   async join(giveUp: Signal, session?: number): Promise<void> {
     const nodes = new Nodes(this.settings), { name, count } = this.layout // a slow answer must not move the keepalives to another node
@@ -45,7 +45,8 @@ export class Membership {
           this.#unlabelled ||= Boolean(unlabelled)
           if (ready) return // otherwise the node has held the call, so the next one needs no pause
         } catch (error) {
-          if (!isRefused(error, 'retiring', 'too-old', 'limit')) throw error
+          const waitsForRoom = session !== undefined && isRefused(error, 'limit') // only a start fails at a quota
+          if (!waitsForRoom && !isRefused(error, 'retiring', 'too-old')) throw error
           if (refusals === 0) this.settings.log(`cannot declare the shards of ${name} yet; retrying: ${error.message}`)
           await sleep(jitter(doubled(firstPause, refusals++, longestPause)), giveUp)
         }

@@ -53,7 +53,10 @@ class ShardSet:
         nodes.get("/control/shards", name=self.name, count=str(self.count))
 
     def join(self, nodes: Nodes, session: int, give_up: Callable[[], bool]) -> None:
-        """Check the count, declare missing shards, and bind the count to a session unless that is 0."""
+        """Check the count, declare missing shards, and bind the count to a session unless that is 0.
+
+        Without a session, raise Refused if the missing shards exceed a quota. A running worker waits for room instead.
+        """
         failures = itertools.count()
         while not give_up():
             request = {"name": self.name, "count": self.count, "session": session, "unlabelled": self._unlabelled}
@@ -68,4 +71,6 @@ class ShardSet:
                     raise
                 with nodes.until(give_up):
                     nodes.sleep(jitter(doubled(_MIN_PAUSE, next(failures), _MAX_PAUSE)))
+            if nodes.limit and not session:
+                raise Refused("limit", nodes.limit, "count")
         raise Unavailable("the call has ended")

@@ -67,6 +67,11 @@ func (g *Machine) checkDeclare(scopes []*logpb.ScopeSpec, limit int) *core.Error
 	if err := g.checkScopeQuota(scopes); err != nil {
 		return err
 	}
+	return g.checkTotals(added, bytes, limit)
+}
+
+// checkTotals refuses added scopes beyond limit, and a total of bytes that the registry cannot hold.
+func (g *Machine) checkTotals(added, bytes, limit int) *core.Error {
 	if added > 0 && len(g.Scopes)+added > limit {
 		return core.OverLimit("scopes", "there would be more than %d scopes; retire some", limit)
 	}
@@ -211,9 +216,8 @@ func (g *Machine) quotaCost(specs []*logpb.ScopeSpec) (more tables.Usage) {
 	return more
 }
 
-// checkOwnScopeQuota refuses new scopes that exceed the quota of the current command.
-func (g *Machine) checkOwnScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
-	q, more := g.Command.Quota, g.quotaCost(specs)
+// checkOwnScopeQuota refuses more scopes if they exceed a member's quota.
+func (g *Machine) checkOwnScopeQuota(q *logpb.Quota, more tables.Usage) *core.Error {
 	if more == (tables.Usage{}) {
 		return nil
 	}
@@ -232,10 +236,13 @@ func (g *Machine) checkOwnScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
 // checkScopeQuota refuses new scopes that exceed the quota of the current command, or would use the
 // administrators' reserve.
 func (g *Machine) checkScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
-	if err := g.checkOwnScopeQuota(specs); err != nil {
-		return err
-	}
-	switch more := g.quotaCost(specs); {
+	more := g.quotaCost(specs)
+	return cmp.Or(g.checkOwnScopeQuota(g.Command.Quota, more), g.checkScopeReserve(more))
+}
+
+// checkScopeReserve refuses more scopes of a member if they would use the administrators' reserve.
+func (g *Machine) checkScopeReserve(more tables.Usage) *core.Error {
+	switch {
 	case more == (tables.Usage{}):
 		return nil
 	case more.Scopes > 0 && len(g.Scopes)+more.Scopes > core.MaxStoodScopes:
@@ -244,6 +251,28 @@ func (g *Machine) checkScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
 		return core.OverLimit("labels", "only administrators can declare more than %d bytes of scopes in total; shorten labels, or retire scopes", memberScopeBytes)
 	}
 	return nil
+}
+
+// CheckRoom returns the refusal that n new scopes of the size of spec would meet, however many commands declare them. q is the
+// quota of those commands, or nil. It changes nothing, and no command depends on it.
+func (g *Machine) CheckRoom(q *logpb.Quota, spec *logpb.ScopeSpec, n int) *core.Error {
+	own := tables.Usage{Scopes: n, Bytes: n * (tables.SpecSize(spec) + len(q.GetMemberId()))}
+	all := own
+	makesRoom := func(sc *scope) bool { // as in admitScopes
+		bytes := tables.SpecSize(sc.Spec) + len(sc.DeclaredBy)
+		all.Scopes, all.Bytes = all.Scopes-1, all.Bytes-bytes
+		if sc.DeclaredBy == q.GetMemberId() {
+			own.Scopes, own.Bytes = own.Scopes-1, own.Bytes-bytes
+		}
+		return false
+	}
+	core.SortedKeysWhere(g.Demand.Idle, makesRoom)
+	core.SortedKeysWhere(g.Demand.Abandoned, makesRoom)
+	total := g.checkTotals(all.Scopes, g.ScopeBytes+all.Bytes, g.MaxScopes)
+	if q == nil {
+		return total
+	}
+	return cmp.Or(g.checkOwnScopeQuota(q, own), g.checkScopeReserve(all), total)
 }
 
 // A scope that a candidacy declared is on demand: the next candidacy can declare it again. While it has no
@@ -335,7 +364,7 @@ func (g *Machine) admitScopes(specs []*logpb.ScopeSpec, limit int) *core.Error {
 			break
 		}
 		owner := ""
-		if g.checkOwnScopeQuota(specs) != nil {
+		if g.checkOwnScopeQuota(g.Command.Quota, g.quotaCost(specs)) != nil {
 			owner = g.Command.Quota.MemberId
 		}
 		if may := g.unnamedByCommand(owner); !g.collect(g.Demand.Idle, collectBatch, may) && !g.collect(g.Demand.Abandoned, collectBatch, may) {
