@@ -8,7 +8,7 @@
 // Only the last release is built from git history. The tests check that
 //
 //   - its examples and the programs of its manual compile and run against the working tree;
-//   - its commands, flags, settings, metrics, routes and schemas still exist, unless it hides them or calls them deprecated;
+//   - its commands, flags, settings, metrics, routes and schemas still exist, unless its help texts hide them;
 //   - its clients work with today's nodes;
 //   - its nodes and copies work beside today's, in a rolling upgrade and a rollback.
 //

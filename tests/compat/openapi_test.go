@@ -13,20 +13,17 @@ import (
 // TestOpenAPI compares the routes, parameters, JSON fields and enum values that docs/openapi.json describes.
 func TestOpenAPI(t *testing.T) {
 	t.Parallel()
-	wantKept(t, "parts of the HTTP API", openAPIOf(t, released).items(false), openAPIOf(t, today).items(true))
+	wantKept(t, "parts of the HTTP API", openAPIOf(t, released).items(), openAPIOf(t, today).items())
 }
 
 type openAPI struct {
 	Paths      map[string]map[string]*apiNode
 	Components map[string]map[string]*apiNode
-
-	withDeprecated bool
 }
 
 // An apiNode is an operation, parameter, body or schema. It has the fields of all of them.
 type apiNode struct {
-	Ref        string `json:"$ref"`
-	Deprecated bool
+	Ref string `json:"$ref"`
 
 	Parameters  []*apiNode
 	RequestBody *apiNode
@@ -60,9 +57,8 @@ func (api openAPI) routes() map[string]*apiNode {
 	return all
 }
 
-// items returns one line for each thing that a client can depend on, with or without the deprecated ones.
-func (api openAPI) items(deprecated bool) (all []string) {
-	api.withDeprecated = deprecated
+// items returns one line for each thing that a client can depend on.
+func (api openAPI) items() (all []string) {
 	for route, operation := range api.routes() {
 		all = append(all, route)
 		for _, parameter := range operation.Parameters {
@@ -79,7 +75,7 @@ func (api openAPI) items(deprecated bool) (all []string) {
 
 // describe returns the items of a node and of the nodes in it. References in followed are not followed again.
 func (api openAPI) describe(at string, n *apiNode, followed []string) (items []string) {
-	if n == nil || n.Deprecated && !api.withDeprecated || slices.Contains(followed, n.Ref) {
+	if n == nil || slices.Contains(followed, n.Ref) {
 		return nil
 	}
 	if n.Ref != "" {
@@ -113,9 +109,9 @@ func TestOpenAPICheckFindsBreaks(t *testing.T) {
 			"paths": {"/a": {"get": {
 				"parameters": [{"in": "query", "name": "` + parameter + `", "schema": {"type": "string"}}],
 				"responses": {"200": {"content": {"json": {"schema": {"items": {"$ref": "#/components/schemas/T"}}}}}}}}},
-			"components": {"schemas": {"T": {"properties": {"self": {"$ref": "#/components/schemas/T"}, ` + fields + `}}}}}`})).items(false)
+			"components": {"schemas": {"T": {"properties": {"self": {"$ref": "#/components/schemas/T"}, ` + fields + `}}}}}`})).items()
 	}
-	before := version("scope", `"old": {"type": "string", "deprecated": true}, "fence": {"type": "integer"}, "kind": {"enum": ["A", "B"]}`)
+	before := version("scope", `"fence": {"type": "integer"}, "kind": {"enum": ["A", "B"]}`)
 	now := version("name", `"fence": {"type": "string"}, "kind": {"enum": ["A", "C"]}`)
 	wantLines(t, missing(before, now), "GET /a 200 json $[].fence: integer", "GET /a 200 json $[].kind = B", "GET /a query scope: string")
 }

@@ -27,11 +27,11 @@ func TestWhatNodesServe(t *testing.T) {
 			nodes[s] = append(nodes[s], c)
 		}
 	}
-	api, deprecated := openAPIOf(t, released), deprecatedIn(t, "docs/reference/metrics.md")
+	api := openAPIOf(t, released)
 	metrics, fields := map[*source][]string{}, map[*source][]string{}
 	for s, clusters := range nodes {
 		for _, c := range clusters {
-			metrics[s] = append(metrics[s], metricsOf(string(c.get("/metrics")), deprecated...)...)
+			metrics[s] = append(metrics[s], metricsOf(string(c.get("/metrics")))...)
 		}
 		for _, path := range jsonPaths(api) {
 			var answer any
@@ -102,8 +102,8 @@ var (
 	metricLabel  = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
 )
 
-// metricsOf returns the names, types and label names in a scrape, without the given metrics and those of the Prometheus library.
-func metricsOf(scrape string, without ...string) (all []string) {
+// metricsOf returns the names, types and label names in a scrape, without those of the Prometheus library.
+func metricsOf(scrape string) (all []string) {
 	for _, family := range metricType.FindAllStringSubmatch(scrape, -1) {
 		all = append(all, family[1])
 	}
@@ -112,7 +112,6 @@ func metricsOf(scrape string, without ...string) (all []string) {
 			all = append(all, series[1]+"{"+label[1]+"}")
 		}
 	}
-	all = slices.DeleteFunc(all, func(item string) bool { return slices.Contains(without, item[:strings.IndexAny(item, " {")]) })
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -121,5 +120,4 @@ func TestMetricCheckFindsBreaks(t *testing.T) {
 	before := "# TYPE mesh_a counter\nmesh_a{api=\"x\",code=\"y\"} 1\n# TYPE mesh_b gauge\nmesh_b 1\n# TYPE mesh_c gauge\nmesh_c 1\n"
 	now := "# TYPE mesh_a counter\nmesh_a{api=\"x\",status=\"y\"} 1\n# TYPE mesh_b counter\nmesh_b 1\n"
 	wantLines(t, missing(metricsOf(before), metricsOf(now)), "mesh_a{code}", "mesh_b gauge", "mesh_c gauge")
-	wantLines(t, missing(metricsOf(before, "mesh_a", "mesh_c"), metricsOf(now)), "mesh_b gauge")
 }
