@@ -51,7 +51,7 @@ export const verdictSource = new Source(async get => {
     if (error instanceof Refusal && error.field === 'key') {
       verdict = { ...none, troubles: [keyTrouble] }
       Source.setOutage(keyTrouble.what) // the timeline shows no outage for this
-      throw error
+      throw new Error(keyTrouble.what, { cause: error })
     }
     const why = describe(error)
     const trouble = why === serverDown ? { what: why, todo: serverAdvice } : { what: 'this page cannot check the cluster', todo: why }
