@@ -116,5 +116,6 @@ function draw() {
 }
 
 verdictSource.watch(draw) // not with the next frame, because a hidden tab has none and still shows its title
-addEventListener('hashchange', () => { if (verdict.troubles[0] === keyTrouble) verdictSource.endPause() }) // a pasted link does not reload the page
+// A pasted link changes only the fragment, so the page is not reloaded.
+addEventListener('hashchange', () => { if (verdict.troubles[0] === keyTrouble) verdictSource.endPause() })
 document.addEventListener('freeze', () => { verdictSource.suspend('the browser has paused this tab') })
