@@ -38,7 +38,7 @@ func TestAnEtcdWithoutCompactionFailsStatusUntilItIsCompacted(t *testing.T) {
 
 	other, err := clientv3.New(clientv3.Config{Endpoints: []string{c.Store.Address()}, Logger: zap.NewNop()})
 	must(t, err)
-	defer other.Close()
+	defer func() { _ = other.Close() }()
 	var writers sync.WaitGroup
 	for range 100 {
 		writers.Go(func() {

@@ -2,6 +2,7 @@
 
 import itertools
 import threading
+import urllib.error
 from typing import Any
 
 import leadership
@@ -43,7 +44,16 @@ class SetCase(ClusterCase):
 
     def retire(self) -> None:
         if scopes := [status["id"] for status in self.statuses()]:
+            until(lambda: self._retired(scopes), "the end of the workers' sessions")
+
+    def _retired(self, scopes: list[str]) -> bool:
+        try:
             self.cluster.call("scopes/retire", {"scopes": scopes})
+        except (urllib.error.HTTPError, leadership.Refused) as error:
+            if error.code in (409, "conflict"):
+                return False
+            raise
+        return True
 
     def statuses(self) -> list[Any]:
         scopes = self.cluster.call(f"scopes?after=shard/{self.name}/-&pageSize=100&linearizable=true")["scopes"]
