@@ -80,7 +80,7 @@ func TestBackupsContinueTheirSeries(t *testing.T) {
 		if s == released && lastRelease().protocol != protocolOf(t, today) {
 			break // The release refuses the data of a newer protocol.
 		}
-		c.restart(c.Nodes[0], s)
+		c.restartBetweenBackups(s)
 		awaitNewBackup(t, dir)
 	}
 	names := verifiedBackups(t, dir)
@@ -88,4 +88,21 @@ func TestBackupsContinueTheirSeries(t *testing.T) {
 	if slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(name, "-"+first+"-") }) {
 		t.Errorf("the backups are of several series:\n%s", strings.Join(names, "\n"))
 	}
+}
+
+// restartBetweenBackups restarts the only node while a cordon keeps it from taking backups. The registry forgets a run that a
+// shutdown has stopped, so a shutdown just after the receipt would end the series.
+func (c *cluster) restartBetweenBackups(s *source) {
+	c.t.Helper()
+	n := c.Nodes[0]
+	c.post("/control/members/"+n.ID+"/cordon", object{})
+	harness.Await(c.t, patience, "no backup runs", func() error {
+		if leaders := string(c.get("/control/leaders")); strings.Contains(leaders, `"_cluster/backup"`) { // harness.Leaders omits it
+			return fmt.Errorf("the leaders are %s", leaders)
+		}
+		return nil
+	})
+	c.restart(n, s)
+	c.awaitReady(n)
+	c.post("/control/members/"+n.ID+"/uncordon", object{})
 }
