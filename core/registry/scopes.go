@@ -145,21 +145,6 @@ func (g *Registry) IdleAt(scope string, wallNs int64) bool {
 // IdleScopes returns the number of idle scopes. See [Registry.Idle].
 func (g *Registry) IdleScopes() int { return len(g.m.Demand.Idle) + len(g.m.Demand.Kept) }
 
-// CheckRoom returns the refusal for a limit that commands with the quota q would meet if they declared the missing scopes
-// among ids, or nil. Each scope has the size of spec. q is nil for an administrator.
-func (g *Registry) CheckRoom(q *logpb.Quota, spec *logpb.ScopeSpec, ids []string) *core.Error {
-	missing := 0
-	for _, id := range ids {
-		if g.m.Scopes[id] == nil {
-			missing++
-		}
-	}
-	if missing == 0 {
-		return nil
-	}
-	return g.m.CheckRoom(q, spec, missing)
-}
-
 // CollectionDue reports whether a scope has been idle for [core.MaxIdle] at a wall time, or a cordoned process
 // has been gone for [core.MaxGone].
 func (g *Registry) CollectionDue(wallNs int64) (due bool) {

@@ -85,7 +85,7 @@ func (g *Machine) assignmentChanges(c *logpb.Assign, by *logpb.Coordinator) (cha
 	}
 	limit := core.MaxScopeBytes
 	if g.Command.Quota != nil {
-		limit = memberScopeBytes
+		limit = tables.MemberScopeBytes
 	}
 	if more > 0 && g.ScopeBytes+more > limit {
 		return nil, core.OverLimit("assignments",

@@ -25,9 +25,9 @@ const (
 	EvictionBatch        = evictionBatch
 	MaxBackOffsPerMember = maxBackOffsPerMember
 	MaxLeaseHolders      = maxLeaseHolders
-	MemberScopeBytes     = memberScopeBytes
+	MemberScopeBytes     = tables.MemberScopeBytes
 	MemberSessionBytes   = memberSessionBytes
-	MinScopeQuotaBytes   = minScopeQuotaBytes
+	MinScopeQuotaBytes   = tables.MinScopeQuotaBytes
 	NodeSessionShare     = nodeSessionShare
 	ReelectTime          = reelectTime
 	RetryTime            = retryTime

@@ -109,10 +109,10 @@ func (g *Machine) checkTakeLease(l *logpb.Lease, c *logpb.WriteLease) *core.Erro
 func (g *Machine) checkScopeGrowth(owner string, more int) *core.Error {
 	q, total := g.Command.Quota, core.MaxScopeBytes
 	if q != nil {
-		total = memberScopeBytes
+		total = tables.MemberScopeBytes
 	}
 	scopes := int(min(cmp.Or(q.GetScopes(), core.DefaultScopesPerMember), core.MaxScopes))
-	own := max(scopes*(core.MaxScopeBytes/core.MaxScopes), minScopeQuotaBytes)
+	own := max(scopes*(core.MaxScopeBytes/core.MaxScopes), tables.MinScopeQuotaBytes)
 	switch {
 	case more <= 0:
 	case q != nil && owner != "" && g.UsageByMember[owner].Bytes+more > own:

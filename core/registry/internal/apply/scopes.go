@@ -67,11 +67,6 @@ func (g *Machine) checkDeclare(scopes []*logpb.ScopeSpec, limit int) *core.Error
 	if err := g.checkScopeQuota(scopes); err != nil {
 		return err
 	}
-	return g.checkTotals(added, bytes, limit)
-}
-
-// checkTotals refuses added scopes beyond limit, and a total of bytes that the registry cannot hold.
-func (g *Machine) checkTotals(added, bytes, limit int) *core.Error {
 	if added > 0 && len(g.Scopes)+added > limit {
 		return core.OverLimit("scopes", "there would be more than %d scopes; retire some", limit)
 	}
@@ -180,10 +175,6 @@ func (g *Machine) resolvePlacements(specs []*logpb.ScopeSpec) []*logpb.ScopeSpec
 // operators and nodes, and may also use a reserve that members cannot touch.
 
 const (
-	// memberScopeBytes is how much of [core.MaxScopeBytes] members may fill. The rest is for administrators.
-	memberScopeBytes = core.MaxScopeBytes / 4 * 3
-	// minScopeQuotaBytes lets a member with a quota of few scopes give them many labels.
-	minScopeQuotaBytes = 1 << 20
 	// memberSessionBytes is how much of [core.MaxSessionBytes] members may fill. The rest is for the nodes.
 	memberSessionBytes = core.MaxSessionBytes / 64 * 63
 	// nodeSessionShare reserves one in this many sessions for the nodes.
@@ -216,63 +207,11 @@ func (g *Machine) quotaCost(specs []*logpb.ScopeSpec) (more tables.Usage) {
 	return more
 }
 
-// checkOwnScopeQuota refuses more scopes if they exceed a member's quota.
-func (g *Machine) checkOwnScopeQuota(q *logpb.Quota, more tables.Usage) *core.Error {
-	if more == (tables.Usage{}) {
-		return nil
-	}
-	used := g.UsageByMember[q.MemberId]
-	scopes := int(min(cmp.Or(q.Scopes, core.DefaultScopesPerMember), core.MaxScopes))
-	bytes := max(scopes*(core.MaxScopeBytes/core.MaxScopes), minScopeQuotaBytes)
-	switch {
-	case used.Scopes+more.Scopes > scopes:
-		return core.OverLimit("scopes", "member %q has declared %d scopes and may declare at most %d; retire some, or raise limits.scopesPerMember", q.MemberId, used.Scopes, scopes)
-	case used.Bytes+more.Bytes > bytes:
-		return core.OverLimit("labels", "the scopes that member %q declared would exceed %d bytes; shorten their labels, retire some, or raise limits.scopesPerMember", q.MemberId, bytes)
-	}
-	return nil
-}
-
 // checkScopeQuota refuses new scopes that exceed the quota of the current command, or would use the
 // administrators' reserve.
 func (g *Machine) checkScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
 	more := g.quotaCost(specs)
-	return cmp.Or(g.checkOwnScopeQuota(g.Command.Quota, more), g.checkScopeReserve(more))
-}
-
-// checkScopeReserve refuses more scopes of a member if they would use the administrators' reserve.
-func (g *Machine) checkScopeReserve(more tables.Usage) *core.Error {
-	switch {
-	case more == (tables.Usage{}):
-		return nil
-	case more.Scopes > 0 && len(g.Scopes)+more.Scopes > core.MaxStoodScopes:
-		return core.OverLimit("scopes", "only administrators can declare more than %d scopes in total; retire some", core.MaxStoodScopes)
-	case g.ScopeBytes+more.Bytes > memberScopeBytes:
-		return core.OverLimit("labels", "only administrators can declare more than %d bytes of scopes in total; shorten labels, or retire scopes", memberScopeBytes)
-	}
-	return nil
-}
-
-// CheckRoom returns the refusal that n new scopes of the size of spec would meet, however many commands declare them. q is the
-// quota of those commands, or nil. It changes nothing, and no command depends on it.
-func (g *Machine) CheckRoom(q *logpb.Quota, spec *logpb.ScopeSpec, n int) *core.Error {
-	own := tables.Usage{Scopes: n, Bytes: n * (tables.SpecSize(spec) + len(q.GetMemberId()))}
-	all := own
-	makesRoom := func(sc *scope) bool { // as in admitScopes
-		bytes := tables.SpecSize(sc.Spec) + len(sc.DeclaredBy)
-		all.Scopes, all.Bytes = all.Scopes-1, all.Bytes-bytes
-		if sc.DeclaredBy == q.GetMemberId() {
-			own.Scopes, own.Bytes = own.Scopes-1, own.Bytes-bytes
-		}
-		return false
-	}
-	core.SortedKeysWhere(g.Demand.Idle, makesRoom)
-	core.SortedKeysWhere(g.Demand.Abandoned, makesRoom)
-	total := g.checkTotals(all.Scopes, g.ScopeBytes+all.Bytes, g.MaxScopes)
-	if q == nil {
-		return total
-	}
-	return cmp.Or(g.checkOwnScopeQuota(q, own), g.checkScopeReserve(all), total)
+	return cmp.Or(g.CheckOwnScopeQuota(g.Command.Quota, more), g.CheckScopeReserve(more))
 }
 
 // A scope that a candidacy declared is on demand: the next candidacy can declare it again. While it has no
@@ -364,7 +303,7 @@ func (g *Machine) admitScopes(specs []*logpb.ScopeSpec, limit int) *core.Error {
 			break
 		}
 		owner := ""
-		if g.checkOwnScopeQuota(g.Command.Quota, g.quotaCost(specs)) != nil {
+		if g.CheckOwnScopeQuota(g.Command.Quota, g.quotaCost(specs)) != nil {
 			owner = g.Command.Quota.MemberId
 		}
 		if may := g.unnamedByCommand(owner); !g.collect(g.Demand.Idle, collectBatch, may) && !g.collect(g.Demand.Abandoned, collectBatch, may) {
