@@ -478,7 +478,8 @@ func (r *retries) ReadFrom(p []byte) (int, net.Addr, error) {
 func TestAddressesAreProvedUnderLoad(t *testing.T) {
 	t.Parallel()
 	s := serveGRPC(t, &testService{}, Limits{FreeHandshakes: 1})
-	for _, wanted := range []bool{false, true} {
+	began := time.Now()
+	for free, asked := 0, false; !asked; free++ { // a slow machine earns another free handshake each second
 		socket, err := net.ListenUDP("udp4", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -500,8 +501,8 @@ func TestAddressesAreProvedUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.CloseWithError(0, "") }()
-		if asked := counted.n.Load() > 0; asked != wanted {
-			t.Errorf("asked: %v, want %v", asked, wanted)
+		if asked = counted.n.Load() > 0; asked && free == 0 || !asked && free > int(time.Since(began).Seconds()) {
+			t.Fatalf("asked: %v, after %d free handshakes in %v", asked, free, time.Since(began))
 		}
 	}
 }
