@@ -19,9 +19,6 @@ import (
 // TestExampleController compiles the last release's example controller, unchanged, against today's adapters/controller. It must
 // reconcile an object under a fencing token and exit at SIGTERM, both as a single leader and with shards.
 func TestExampleController(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short leaves out the build of controller-runtime")
-	}
 	t.Parallel()
 	const dir = "adapters/controller"
 	program := filepath.Join(t.TempDir(), "controller")
