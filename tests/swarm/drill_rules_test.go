@@ -15,7 +15,7 @@ import (
 
 const (
 	ruleHeard    rule = "an outage of three minutes raises an alert, fails status and shows on a tile"
-	ruleInTime   rule = "a leader that dies and is not replaced warns after maxElectionWindow, and pages after a minute. A registry without a ready node pages within a minute"
+	ruleInTime   rule = "a leader that dies and is not replaced warns after its election window, and pages after a minute. A registry without a ready node pages within a minute"
 	ruleNamed    rule = "an alert names each set or other scope that is not served"
 	ruleOnePage  rule = "the critical alert of a set lasts as long as its outage"
 	ruleQuiet    rule = "routine operations raise no warning and log no error"
