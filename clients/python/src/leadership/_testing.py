@@ -9,7 +9,10 @@ from ._nodes import log
 from ._pool import close_pools
 from ._shard_owners import close_tables
 
-_ABANDONED = "abandoning the work for %s, which has not finished within %g s; set stop, and wait for its call to return first"
+_ABANDONED = (
+    "abandoning the work for %s, which has not finished within %g s; "
+    "set stop and wait for its call to return before the exit, or give shards a longer grace"
+)
 
 
 def close() -> None:
