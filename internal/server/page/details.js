@@ -167,6 +167,7 @@ document.addEventListener('click', ({ target }) => {
 })
 dialog.addEventListener('close', () => {
   if (dialog.open) return // it was opened again before this event arrived
+  if (!opened.scope && !opened.member) return // the address has closed it, and may have changed again
   recordAddress({})
   show({})
 })
