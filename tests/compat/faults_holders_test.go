@@ -93,6 +93,7 @@ func (r *trial) pausedLocks(waiters []*player) {
 		entered = append(entered, waiters[i].do(order{Scope: scope}))
 	}
 	r.await("returned", entered...)
+	r.pause(1) // the judge takes a shorter overlap for a late report
 	for i, a := range holders {
 		a.signal(syscall.SIGCONT)
 		r.faults = append(r.faults, fault{judge.Pause, entered[i].Scope, from, time.Now()})
