@@ -20,6 +20,14 @@ import (
 // empty until the client campaigns and a node has answered.
 func (c *Client) MemberID() string { return c.memberID() }
 
+// Cluster returns the id of the cluster in which this process campaigns. Without [Options.Cluster], it is empty until the client
+// campaigns and a node has answered.
+func (c *Client) Cluster() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.caller.link().cluster
+}
+
 // campaigns reports whether the client can be a member.
 func (o *Options) campaigns() bool { return o.MemberID != "" || o.learnsMember }
 

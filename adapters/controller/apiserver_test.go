@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
@@ -37,6 +38,7 @@ type apiServer struct {
 	mu      sync.Mutex
 	events  []event // the resource version of events[i] is i+2
 	changed chan struct{}
+	leases  map[string]coordinationv1.Lease // by NAMESPACE/NAME
 }
 
 func (s *apiServer) record(how, kind, name, value string) (version int) {
@@ -73,13 +75,59 @@ func (s *apiServer) value(kind, name string) string {
 	return ""
 }
 
+func (s *apiServer) lease(name string) coordinationv1.LeaseSpec {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leases[name].Spec
+}
+
+func (s *apiServer) setHolder(name, holder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lease := s.leases[name]
+	lease.Spec.HolderIdentity, lease.ResourceVersion = &holder, lease.ResourceVersion+"0"
+	s.leases[name] = lease
+}
+
+// serveLease serves /apis/coordination.k8s.io/v1/namespaces/NAMESPACE/leases, and refuses a write with an old version.
+func (s *apiServer) serveLease(w http.ResponseWriter, r *http.Request, path []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Method == http.MethodGet {
+		lease, found := s.leases[path[5]+"/"+path[7]]
+		if !found {
+			w.WriteHeader(http.StatusNotFound)
+			return nil
+		}
+		return json.NewEncoder(w).Encode(lease)
+	}
+	var lease coordinationv1.Lease
+	if err := json.NewDecoder(r.Body).Decode(&lease); err != nil {
+		return err
+	}
+	name := path[5] + "/" + lease.Name
+	if lease.ResourceVersion != s.leases[name].ResourceVersion {
+		w.WriteHeader(http.StatusConflict)
+		return nil
+	}
+	version, _ := strconv.Atoi(lease.ResourceVersion)
+	lease.ResourceVersion = strconv.Itoa(version + 1)
+	s.leases[name] = lease
+	return json.NewEncoder(w).Encode(lease)
+}
+
 // link is one replica's connection to the API server.
 type link struct {
 	server  *apiServer
-	lag     atomic.Int64 // of watches and of lists that may be stale, as a time.Duration
+	warm    chan struct{} // the election waits until it is closed
+	lag     atomic.Int64  // of watches and of lists that may be stale, as a time.Duration
 	down    atomic.Bool
 	refusal atomic.Int64 // if not 0, the status of every list of Secrets
-	lists   atomic.Int64
+	failure atomic.Int64 // if not 0, the status of every request
+	slow    atomic.Int64 // how long each page of a list takes, as a time.Duration
+	opaque  atomic.Bool  // the version of a list is not a number
+
+	lists, leaseCalls atomic.Int64
 }
 
 func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -95,9 +143,23 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	selected := func(o object) bool {
 		return o.Kind == kind && selector.Matches(labels.Set(o.Labels)) && (path[3] != "namespaces" || path[4] == o.Namespace)
 	}
+	if kind == "" {
+		select {
+		case <-l.warm:
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		}
+	}
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
 	switch {
+	case l.failure.Load() != 0:
+		w.WriteHeader(int(l.failure.Load()))
+	case slices.Contains(path, "leases"):
+		l.leaseCalls.Add(1)
+		err = l.server.serveLease(w, r, path)
+	case slices.Contains(path, "events"):
+		w.WriteHeader(http.StatusForbidden)
 	case kind == "": // the probe
 	case query.Has("sendInitialEvents"): // as before Kubernetes 1.32
 		w.WriteHeader(http.StatusBadRequest)
@@ -109,6 +171,7 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	case kind == "Secret" && l.refusal.Load() != 0:
 		w.WriteHeader(int(l.refusal.Load()))
 	default:
+		time.Sleep(time.Duration(l.slow.Load()))
 		err = json.NewEncoder(w).Encode(l.list(kind, query, selected))
 	}
 	return w.Result(), err
@@ -141,6 +204,9 @@ func (l *link) list(kind string, query url.Values, selected func(object) bool) a
 		items = append(items, state[key])
 	}
 	meta := metav1.ListMeta{ResourceVersion: strconv.Itoa(len(events) + 1)}
+	if l.opaque.Load() {
+		meta.ResourceVersion = "opaque"
+	}
 	if page := max(3, len(state)/3); query.Has("limit") && len(items) > page {
 		items, meta.Continue = items[:page], strconv.Itoa(len(events))+":"+strconv.Itoa(skip+page)
 	}

@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -21,12 +23,16 @@ import (
 // That comparison cannot see an object that was both created and deleted while the informer lagged, if nothing else changed
 // afterwards. Such an object appears in the cache briefly, and its deletion follows.
 
-// pageSize limits the memory that a comparison needs.
-const pageSize = 1000
+const (
+	// pageSize limits the memory that a comparison needs.
+	pageSize = 1000
+	// patience is how long a kind that is refused, or cannot be compared, is waited for.
+	patience = 3 * time.Second
+)
 
 var (
 	comparePauses = wait.Backoff{Duration: time.Millisecond, Factor: 1.5, Cap: 100 * time.Millisecond, Steps: math.MaxInt}
-	listPauses    = wait.Backoff{Duration: 100 * time.Millisecond, Factor: 2, Jitter: 0.5, Cap: 5 * time.Second, Steps: math.MaxInt}
+	listPauses    = wait.Backoff{Duration: 100 * time.Millisecond, Factor: 2, Jitter: 0.5, Cap: time.Second, Steps: math.MaxInt}
 )
 
 type informer struct {
@@ -41,22 +47,43 @@ type snapshot struct {
 	versions map[cache.ObjectName]string // incomplete if the informer has reached version
 }
 
-// catchUp returns when the informer has all that the API server had stored at the time of the call.
+// catchUp returns when the informer has all that the API server had stored at the time of the call. One broken kind must not stop
+// the controllers of all others, so it gives up on a kind that the server refuses, or that cannot be compared.
 func (i *informer) catchUp(ctx context.Context, log logr.Logger) error {
+	began := time.Now()
 	return listPauses.DelayFunc().Until(ctx, true, true, func(ctx context.Context) (bool, error) {
 		s, err := i.list(ctx)
+		_, refused := errors.AsType[*apierrors.StatusError](err)
 		switch {
 		case err == nil:
-			return true, comparePauses.DelayFunc().Until(ctx, true, true, func(context.Context) (bool, error) {
-				return i.IsStopped() || i.HasSynced() && (i.reached(s.version) || i.equals(s)), nil
-			})
-		case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // its informer fails too, and must not stop all other controllers
+			return true, i.await(ctx, s, log)
+		case apierrors.IsNotFound(err), apierrors.IsForbidden(err), refused && time.Since(began) > patience:
 			log.Error(err, "cannot list a cached kind; going on without waiting for it", "kind", i.kind)
 			return true, nil
 		case ctx.Err() == nil:
 			log.Error(err, "cannot list a cached kind; retrying", "kind", i.kind)
 		}
 		return i.IsStopped(), nil
+	})
+}
+
+// await returns when the informer has reached a snapshot.
+func (i *informer) await(ctx context.Context, s snapshot, log logr.Logger) error {
+	began := time.Now()
+	return comparePauses.DelayFunc().Until(ctx, true, true, func(context.Context) (bool, error) {
+		if !i.HasSynced() {
+			return i.IsStopped(), nil
+		}
+		reached, err := i.reached(s.version)
+		if reached || i.IsStopped() {
+			return true, nil
+		}
+		equal, unversioned := i.equals(s)
+		if err = cmp.Or(err, unversioned); !equal && err != nil && time.Since(began) > patience {
+			log.Error(err, "cannot compare a cached kind with the API server; going on without waiting for it", "kind", i.kind)
+			return true, nil
+		}
+		return equal, nil
 	})
 }
 
@@ -68,7 +95,8 @@ func (i *informer) list(ctx context.Context) (snapshot, error) {
 		if err != nil {
 			return s, err
 		}
-		if o.Continue, err = s.add(page); err != nil || o.Continue == "" || i.reached(s.version) {
+		o.Continue, err = s.add(page)
+		if reached, _ := i.reached(s.version); err != nil || o.Continue == "" || reached {
 			return s, err
 		}
 	}
@@ -90,19 +118,23 @@ func (s *snapshot) add(page runtime.Object) (next string, _ error) {
 	})
 }
 
-// reached is false if the versions are not numbers, which an aggregated API server may choose.
-func (i *informer) reached(version string) bool {
+// reached returns an error if the versions are not numbers, which an aggregated API server may choose.
+func (i *informer) reached(version string) (bool, error) {
 	order, err := resourceversion.CompareResourceVersion(i.GetStore().LastStoreSyncResourceVersion(), version)
-	return err == nil && order >= 0
+	return err == nil && order >= 0, err
 }
 
-func (i *informer) equals(s snapshot) bool {
+// equals returns an error if the cached objects have no versions, as after a transform that removes them.
+func (i *informer) equals(s snapshot) (bool, error) {
 	items := i.GetStore().List()
 	for _, item := range items {
 		object, err := meta.Accessor(item)
+		if err == nil && object.GetResourceVersion() == "" {
+			err = errors.New("a cached object has no resourceVersion")
+		}
 		if err != nil || s.versions[cache.MetaObjectToName(object)] != object.GetResourceVersion() {
-			return false
+			return false, err
 		}
 	}
-	return len(items) == len(s.versions)
+	return len(items) == len(s.versions), nil
 }

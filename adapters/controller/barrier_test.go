@@ -4,14 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr/funcr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/omnirelay/leadership/internal/testkit/poll"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
@@ -42,7 +46,7 @@ func TestASuccessorReadsItsPredecessorsWrites(t *testing.T) {
 	for form, options := range caches {
 		for write, values := range map[string][2]string{"create": {"", "new"}, "update": {"old", "new"}, "delete": {"old", ""}} {
 			t.Run(form+" "+write, func(t *testing.T) {
-				inBothModes(t, func(t *testing.T, w *world, scope string) {
+				inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 					w.configure, w.setup = func(o *ctrl.Options) { o.Cache = options }, ownsSecrets
 					read := readSecretInB(w)
 					w.api.put("ConfigMap", "n/x", "1")
@@ -73,7 +77,7 @@ func TestASuccessorReadsItsPredecessorsWrites(t *testing.T) {
 }
 
 func TestAnInformerThatStartsDuringATermIsFresh(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, scope string) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 		read := readSecretInB(w)
 		w.api.put("ConfigMap", "n/x", "1")
 		_, b := w.pair(scope)
@@ -87,7 +91,7 @@ func TestAnInformerThatStartsDuringATermIsFresh(t *testing.T) {
 }
 
 func TestACacheThatLagsUnderConstantChangesCatchesUp(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, scope string) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 		w.api.put("ConfigMap", "n/x", "1")
 		_, b := w.pair(scope)
 		b.lag.Store(int64(time.Second))
@@ -103,36 +107,76 @@ func TestACacheThatLagsUnderConstantChangesCatchesUp(t *testing.T) {
 }
 
 func TestAReplicaThatCannotCatchUpReleasesTheScope(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, scope string) {
-		w.setup = ownsSecrets
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+		_, b := w.pair(scope)
+		b.lag.Store(int64(time.Hour))
 		w.api.put("ConfigMap", "n/x", "1")
-		a, b := w.pair(scope)
-		b.refusal.Store(http.StatusInternalServerError)
 		w.askToTransfer(scope, b)
-		poll.Within(t, 3*time.Minute, "the scope returns", func() bool { return len(w.callsOf(a, "n/x")) == 2 })
+		w.AwaitLeader(scope, b.client)
+		w.start("c")
+		before := len(w.allCalls())
+		poll.Within(t, 3*time.Minute, "another replica reconciles", func() bool { return len(w.allCalls()) > before })
 		if len(w.callsOf(b, "n/x")) > 0 {
 			t.Error("the replica has reconciled without catching up")
 		}
 	})
 }
 
-func TestAKindThatIsGoneOrForbiddenStopsNothing(t *testing.T) {
-	for _, refusal := range []int64{http.StatusNotFound, http.StatusForbidden} {
-		virtual.Run(t, http.StatusText(int(refusal)), func(t *testing.T) {
-			w := newWorld(t, 0)
-			w.setup = ownsSecrets
-			w.api.put("ConfigMap", "n/x", "1")
-			_, b := w.pair(leaderScope)
-			b.refusal.Store(refusal)
-			w.askToTransfer(leaderScope, b)
-			w.firstCall(b, "n/x")
+func TestABrokenKindDelaysATakeoverBySecondsAndIsLogged(t *testing.T) {
+	refuse := func(status int64) func(*replica) { return func(b *replica) { b.refusal.Store(status) } }
+	for name, c := range map[string]struct {
+		breakIn   func(*replica)
+		transform toolscache.TransformFunc
+	}{
+		"gone":              {breakIn: refuse(http.StatusNotFound)},
+		"forbidden":         {breakIn: refuse(http.StatusForbidden)},
+		"failing":           {breakIn: refuse(http.StatusInternalServerError)},
+		"unavailable":       {breakIn: refuse(http.StatusServiceUnavailable)},
+		"unordered":         {breakIn: func(b *replica) { b.opaque.Store(true); b.lag.Store(int64(time.Hour)) }},
+		"without a version": {func(*replica) {}, func(o any) (any, error) { o.(kube.Object).SetResourceVersion(""); return o, nil }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+				logged := &marks{set: map[string]bool{}}
+				w.setup, w.configure = ownsSecrets, func(o *ctrl.Options) {
+					o.Logger = funcr.New(func(_, line string) { logged.add(line) }, funcr.Options{})
+					o.Cache.ByObject = map[kube.Object]cache.ByObject{&corev1.Secret{}: {Transform: c.transform}}
+				}
+				w.api.put("ConfigMap", "n/x", "1")
+				_, b := w.pair(scope)
+				c.breakIn(b)
+				w.api.put("Secret", "n/x", "1")
+				began := time.Now()
+				w.askToTransfer(scope, b)
+				if w.firstCall(b, "n/x"); time.Since(began) > 6*time.Second {
+					t.Errorf("the takeover took %v", time.Since(began))
+				}
+				if !regexp.MustCompile(`going on without waiting for it".*Secret`).MatchString(logged.String()) {
+					t.Errorf("the log does not name the kind: %v", logged)
+				}
+			})
 		})
 	}
 }
 
+func TestASlowListIsAwaited(t *testing.T) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+		w.setup = ownsSecrets
+		read := readSecretInB(w)
+		w.api.put("ConfigMap", "n/x", "1")
+		_, b := w.pair(scope)
+		b.slow.Store(int64(30 * time.Second))
+		b.lag.Store(int64(45 * time.Second))
+		w.api.put("Secret", "n/x", "new")
+		if w.askToTransfer(scope, b); <-read != "new" {
+			t.Error("the successor has not waited for its cache")
+		}
+	})
+}
+
 func TestShardsThatArriveTogetherShareTheirLists(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t, 128)
+		w := newWorld(t, nameShards.withShards(128))
 		w.start("a")
 		b := w.start("b")
 		pass(time.Minute)

@@ -3,10 +3,9 @@ package controller
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -16,14 +15,27 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// askEvery is the pause before the nodes are asked about the shards again.
-const askEvery = time.Second
+const (
+	askEvery      = time.Second // the pause before the nodes are asked again
+	complainEvery = 30 * time.Second
+)
 
-// campaign holds this replica's share of the scopes until ctx ends or the cluster refuses it.
+// campaign declares the leader's scope, for which the lock campaigns. It then holds this replica's share of the shards, until ctx
+// ends or the cluster refuses it.
 func (m *replica) campaign(ctx context.Context) error {
-	ready := []<-chan struct{}{m.Manager.Elected()} // closed at once, unless the Kubernetes Lease is still in use
-	for _, g := range m.wrapped() {
-		ready = append(ready, g.started)
+	err := m.keepAsking(ctx, func(ctx context.Context) (bool, error) {
+		if err := m.options.Client.Declare(ctx, client.Scope{ID: m.scope}); err != nil {
+			return false, fmt.Errorf("cannot declare %s: %w", m.scope, err)
+		}
+		close(m.declared)
+		return true, nil
+	})
+	if err != nil || m.options.Shards == 0 {
+		return err
+	}
+	ready := m.shards.started()
+	if m.options.Name != "" && m.settings.LeaderElection {
+		ready = append(ready, m.Manager.Elected()) // the Lease's holder may be a replica that knows no shards
 	}
 	for _, c := range ready {
 		select {
@@ -32,67 +44,19 @@ func (m *replica) campaign(ctx context.Context) error {
 			return nil
 		}
 	}
-	// Rebalancing counts the leader's scope beside the shards, but leaves a lock alone. Moving it would end the leader's process.
-	scope := client.Scope{ID: m.options.leaderScope(), AsLock: m.options.Shards > 0}
-	return m.whileReachable(ctx, func(ctx context.Context) error {
-		all, ctx := errgroup.WithContext(ctx)
-		all.Go(func() error { return m.options.Client.Run(ctx, []client.Scope{scope}, m.lead) })
-		if m.options.Shards > 0 {
-			all.Go(func() error { return m.ownShards(ctx) })
-		}
-		return all.Wait()
-	})
+	return m.whileUsable(ctx, func(ctx context.Context) error { return m.keepAsking(ctx, m.tryShards) })
 }
 
-// lead is called for each term of the leader's scope.
-func (m *replica) lead(led context.Context, _ client.Token) error {
-	single := m.options.Shards == 0
-	if single {
-		if err := m.refuseShards(led); err != nil {
-			return err
-		}
-	}
-	if err := m.informers.catchUp(led); err != nil {
-		return err
-	}
-	runnables := newTerm(led)
-	m.leader.begin(runnables)
-	var terms sync.WaitGroup
-	terms.Go(func() { m.finish(runnables) })
-	if single {
-		m.finish(m.own(led, 0))
-	}
-	terms.Wait()
-	return nil
-}
-
-// own begins to reconcile a shard. The term must be visible before the requests are queued, or a worker would drop them.
-func (m *replica) own(led context.Context, shard int) *term {
-	t := newTerm(led)
-	m.owned.add(shard, t)
-	for _, g := range m.wrapped() {
-		g.requests.queueAll(shard)
-	}
-	return t
-}
-
-// finish returns when a term and its work have ended.
-func (m *replica) finish(t *term) {
-	<-t.led.Done()
-	if err := t.finish(); err != nil {
-		m.abort(err)
-	}
-}
-
-// ownShards holds this replica's share of the shards. It outlasts an outage of the nodes, so that the webhooks do too.
-func (m *replica) ownShards(ctx context.Context) error {
+// keepAsking repeats a step until it is done or refused. It outlasts an outage of the nodes, so that the webhooks do too.
+func (m *replica) keepAsking(ctx context.Context, step wait.ConditionWithContextFunc) error {
+	complaints := rate.Sometimes{Interval: complainEvery}
 	err := wait.PollUntilContextCancel(ctx, askEvery, true, func(ctx context.Context) (bool, error) {
-		ran, err := m.tryShards(ctx)
+		done, err := step(ctx)
 		if ctx.Err() == nil && unanswered(err) {
-			m.log.Error(err, "cannot open the shards; retrying")
+			complaints.Do(func() { m.log.Error(err, "no node answers, so this replica cannot be elected; retrying") })
 			return false, nil
 		}
-		return ran, err
+		return done, err
 	})
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // the campaign was asked to end
@@ -108,12 +72,12 @@ func unanswered(err error) bool {
 // tryShards runs the set, unless that would declare it while another replica leads. That replica could be a single leader,
 // which reconciles every object. Together with refuseShards, this makes a rolling update to shards safe.
 func (m *replica) tryShards(ctx context.Context) (ran bool, _ error) {
-	set, err := shards.Open(ctx, m.options.Client, m.options.Name, m.options.Shards)
+	set, err := shards.Open(ctx, m.options.Client, m.set, m.options.Shards)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = set.Close() }() // it always returns nil
-	if count, err := m.declaredShards(ctx); err != nil || count == 0 && !m.leader.leads() {
+	if count, err := m.declaredShards(ctx); err != nil || count == 0 && !m.leader.admits(0) {
 		return false, err
 	}
 	return true, set.Run(ctx, shards.Callbacks{
@@ -121,10 +85,14 @@ func (m *replica) tryShards(ctx context.Context) (ran bool, _ error) {
 			if err := m.informers.catchUp(led); err != nil {
 				return err
 			}
-			m.own(led, shard)
+			m.shards.begin(shard, newTerm(led))
 			return nil
 		},
-		Lost: func(_ context.Context, shard int, _ client.Token) { m.finish(m.owned.of(shard)) },
+		Lost: func(_ context.Context, shard int, _ client.Token) {
+			if err := m.shards.of(shard).finish(); err != nil {
+				m.abort(err)
+			}
+		},
 	})
 }
 
@@ -132,7 +100,7 @@ func (m *replica) tryShards(ctx context.Context) (ran bool, _ error) {
 func (m *replica) refuseShards(ctx context.Context) error {
 	count, err := m.declaredShards(ctx)
 	if count > 0 {
-		err = fmt.Errorf("Shards is 0, but %[1]s has %[2]d shards; set Shards to %[2]d, or stop all replicas and run: omnirelay mesh scopes retire 'shard/%[1]s/*'", m.options.Name, count)
+		err = fmt.Errorf("Shards is 0, but %[1]s has %[2]d shards; set Shards to %[2]d, or stop all replicas and run: omnirelay mesh scopes retire 'shard/%[1]s/*'", m.set, count)
 	}
 	if err != nil && ctx.Err() == nil && !unanswered(err) {
 		m.stop(err)
@@ -141,9 +109,9 @@ func (m *replica) refuseShards(ctx context.Context) error {
 }
 
 func (m *replica) declaredShards(ctx context.Context) (uint32, error) {
-	answer, err := controlpb.NewLeadershipShardServiceClient(m.options.Client).SummarizeShards(ctx, &controlpb.SummarizeShardsRequest{Name: m.options.Name})
+	answer, err := controlpb.NewLeadershipShardServiceClient(m.options.Client).SummarizeShards(ctx, &controlpb.SummarizeShardsRequest{Name: m.set})
 	if err != nil {
-		return 0, fmt.Errorf("cannot list the shards of %s: %w", m.options.Name, err)
+		return 0, fmt.Errorf("cannot list the shards of %s: %w", m.set, err)
 	}
 	return answer.GetSummary().GetScopes(), nil
 }

@@ -1,9 +1,10 @@
 // Package controller elects the replicas of a controller-runtime manager. One replica leads, or all share the objects.
 //
-// Create the manager with [NewManager], and finish each controller's builder with [Complete]. Such a wrapped controller runs in
-// every replica, so its cache stays warm, but its reconciler is called only in the replica that owns the request. A replica that
-// gains a scope first waits until its cache has caught up with the API server, and then queues every request that it has seen
-// for that scope.
+// Create the manager with [NewManager]. It keeps controller-runtime's election and its Lease, but a replica takes that Lease only
+// while it leads a scope, and therefore need not wait until the Lease of a dead leader has expired. Standbys keep warm caches, and
+// reconciles get the fencing token.
+//
+// To spread the objects over all replicas, also set [Options.Shards], and finish each controller's builder with [Complete].
 //
 // The API server does not check fencing tokens. Only an object's resourceVersion refuses the late write of a replica that was
 // paused or killed.

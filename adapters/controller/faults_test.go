@@ -1,11 +1,13 @@
 package controller_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -20,11 +22,12 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/testkit/poll"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 const objects = 24
 
-var seeds = flag.Int("seeds", 8, "how many random scenarios to run")
+var seeds = flag.Int("seeds", 10, "how many random scenarios to run")
 
 // mirror copies each ConfigMap to a Secret, and checks what the module promises. It gets a Secret right only at the second
 // attempt, so a lost retry or deletion leaves a difference.
@@ -36,6 +39,7 @@ type mirror struct {
 	active  map[string]string // the replica that reconciles an object
 	written map[string]write  // the last write of each Secret
 	tried   map[string]string
+	terms   map[string]uint64 // the last fence of each replica
 }
 
 type write struct {
@@ -56,7 +60,7 @@ func (m *mirror) reconcile(ctx context.Context, r *replica, name string) (ctrl.R
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch attempt := fmt.Sprint(token.Fence, want); {
-	case ctx.Err() != nil || r.down.Load():
+	case ctx.Err() != nil || r.down.Load() || r.failure.Load() != 0:
 		return ctrl.Result{}, errors.New("cannot write")
 	case want == have && m.api.value("Secret", name) == have:
 	case m.tried[name] != attempt:
@@ -79,6 +83,10 @@ func (m *mirror) begin(r *replica, name string, fence uint64, read string) time.
 		m.t.Errorf("%s and %s reconcile %s at once", other, r.name, name)
 	}
 	m.active[name] = r.name
+	if first := cmp.Or(m.terms[r.name], fence); m.shards == 0 && first != fence {
+		m.t.Errorf("%s leads again in the same process", r.name)
+	}
+	m.terms[r.name] = fence
 	if version, _ := strconv.Atoi(read); m.written[name].fence != fence && version < m.written[name].version {
 		m.t.Errorf("%s reads version %d of %s under fence %d, after the write %+v", r.name, version, name, fence, m.written[name])
 	}
@@ -114,10 +122,21 @@ func (f *fleet) add() {
 	f.replicas = append(f.replicas, f.start(fmt.Sprint("r", f.started)))
 }
 
+// restart replaces the replicas that have ended. Only the end of the leader's term may end one.
+func (f *fleet) restart() {
+	for _, r := range slices.Clone(f.replicas) {
+		if !r.running() {
+			wantError(f.t, r.err, "leader election lost")
+			f.replicas = slices.DeleteFunc(f.replicas, func(other *replica) bool { return other == r })
+			f.add()
+		}
+	}
+}
+
 // injure applies a random fault, and returns what ends it.
 func (f *fleet) injure() (heal func()) {
 	i := f.random.IntN(len(f.replicas))
-	switch r := f.replicas[i]; f.random.IntN(7) {
+	switch r := f.replicas[i]; f.random.IntN(9) {
 	case 0:
 		f.Cut(r.name)
 		return func() { f.Heal(r.name) }
@@ -134,6 +153,11 @@ func (f *fleet) injure() (heal func()) {
 		if len(f.replicas) < 4 {
 			f.add()
 		}
+	case 5:
+		r.failure.Store(http.StatusUnauthorized)
+		return func() { r.failure.Store(0) }
+	case 6: // it is refused if r does not campaign
+		_, _ = f.Registry().Transfer(f.t.Context(), &controlpb.TransferRequest{RequestId: fmt.Sprint(f.random.Int()), Scope: f.leaderScope(), ToMember: r.name})
 	default:
 		r.stop()
 		if f.replicas = slices.Delete(f.replicas, i, i+1); len(f.replicas) < 2 {
@@ -151,14 +175,16 @@ func (f *fleet) changeObjects(seconds int) {
 			f.api.delete("ConfigMap", name)
 		}
 		pass(200 * time.Millisecond)
+		f.restart()
 	}
 }
 
 func TestRandomFaultsLeaveOneReconcilerAndConverge(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		virtual.Run(t, fmt.Sprint(seed), func(t *testing.T) {
-			w := newWorld(t, int(seed%2*8))
-			m := &mirror{world: w, random: rand.New(rand.NewPCG(seed, 1)), active: map[string]string{}, written: map[string]write{}, tried: map[string]string{}}
+			w := newWorld(t, allModes[seed%uint64(len(allModes))])
+			w.shards *= 8
+			m := &mirror{world: w, random: rand.New(rand.NewPCG(seed, 1)), active: map[string]string{}, written: map[string]write{}, tried: map[string]string{}, terms: map[string]uint64{}}
 			w.reconcile = m.reconcile
 			w.setup = func(_ *replica, b *builder.Builder) { b.Watches(&corev1.Secret{}, &handler.EnqueueRequestForObject{}) }
 			f := &fleet{world: w, random: rand.New(rand.NewPCG(seed, 2))}
@@ -169,12 +195,7 @@ func TestRandomFaultsLeaveOneReconcilerAndConverge(t *testing.T) {
 				f.changeObjects(1 + f.random.IntN(14))
 				if heal(); round%4 == 3 {
 					f.injure()() // a last move, after which no event helps
-					must(t, poll.For(5*time.Minute, m.converged))
-				}
-			}
-			for _, r := range f.replicas {
-				if !r.running() {
-					t.Errorf("%s has ended with %v", r.name, r.err)
+					must(t, poll.For(5*time.Minute, func() error { f.restart(); return m.converged() }))
 				}
 			}
 		})

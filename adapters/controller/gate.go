@@ -3,33 +3,22 @@ package controller
 import (
 	"context"
 	"errors"
-	"sync"
-	"testing"
 
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 )
 
-// inTest lets a suite with envtest call the controller's own SetupWithManager without a cluster.
-var inTest = testing.Testing()
-
-// Complete replaces b.Complete(r), for a builder of mgr. The controller then runs in every replica, and calls r only for the
-// requests that the replica owns. Its event sources must deliver each event to every replica, as informers do.
+// Complete replaces b.Complete(r), for a builder of mgr, and spreads that controller's requests over [Options.Shards]. The
+// controller runs in every replica, and calls r only for the requests that the replica owns. A replica can lose a request and own it
+// again, so r must keep nothing between reconciles. The event sources must deliver each event to every replica, as informers do.
 //
-// The context of a reconcile carries the fencing token; see client.TokenOf. It ends before the lease does. A handover does not
-// end it, and waits for the reconcile as long as the lease is renewed. A shutdown ends it after 5 s.
+// The context of a reconcile carries the shard's fencing token; see client.TokenOf. It ends with the ownership of the shard, and
+// before the lease does. A handover waits for running reconciles as long as the lease is renewed, and a shutdown for 5 s.
 //
-// A replica that gains a scope first waits for the manager's cache, which costs up to one list of each cached kind. It does not
-// wait for a kind that is gone or forbidden, or for a second cache. An object that was both created and deleted while the cache
-// lagged can still appear there briefly.
-//
-// The metrics of controller-runtime count a request for another replica as a successful reconcile.
-//
-// mgr must come from [NewManager]. Under go test, Complete also accepts any other manager, and is then the same as b.Complete(r).
+// Without shards, the controller runs only at the leader. If mgr holds no election of [NewManager], as in a test with envtest,
+// Complete is the same as b.Complete(r).
 func Complete(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) error {
 	_, err := Build(mgr, b, r)
 	return err
@@ -37,64 +26,29 @@ func Complete(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) e
 
 // Build is like [Complete], and returns the controller.
 func Build(mgr manager.Manager, b *builder.Builder, r reconcile.Reconciler) (controller.Controller, error) {
-	m, ok := mgr.(*replica)
-	if !ok && !inTest {
-		return nil, errors.New("controller: this manager takes no part in the election; create it with this package's NewManager, and pass it unwrapped")
-	}
-	if !ok || r == nil {
+	if r == nil {
 		return b.Build(r)
 	}
-	g := &gate{replica: m, reconciler: r, requests: &requests{cached: m.informers.has, log: m.log}, started: make(chan struct{})}
-	m.setup.Lock()
-	defer m.setup.Unlock()
+	g := &gate{reconciler: r}
 	c, err := b.Build(g)
-	if err != nil {
-		return nil, err
+	if _, elects := mgr.(*replica); err == nil && elects && g.owned == nil {
+		return nil, errors.New("controller: the manager did not recognize the new controller; build it for this manager, with the controller-runtime that this module's go.mod names")
 	}
-	if err := c.Watch(source.Func(g.start)); err != nil {
-		return nil, err
-	}
-	g.controller, m.gates = c, append(m.gates, g)
-	return c, nil
+	return c, err
 }
 
-// wrapped returns the gates of all wrapped controllers.
-func (m *replica) wrapped() []*gate {
-	m.setup.RLock()
-	defer m.setup.RUnlock()
-	return m.gates
-}
-
-// firstRequest reaches the gate once the controller's caches have synced and its workers run. No object has such a name.
-var firstRequest = reconcile.Request{NamespacedName: types.NamespacedName{Name: "leadership/started"}}
-
-// gate stands between a controller and its reconciler.
+// gate stands between a controller from Build and its reconciler.
 type gate struct {
-	replica    *replica
 	reconciler reconcile.Reconciler
-	controller manager.Runnable
-	requests   *requests
-	once       sync.Once
-	started    chan struct{}
+	owned      *owned // set when a replica adds the controller
 }
 
-func (g *gate) start(ctx context.Context, q queue) error {
-	g.requests.attach(q)
-	q.Add(firstRequest)
-	go g.requests.keepSweeping(ctx)
-	return nil
-}
-
-// Reconcile drops a request that this replica does not own. It remembers the request first, so that a term that begins
-// meanwhile either admits it or queues it again.
+// Reconcile drops a request whose term has ended since the queue admitted it. The queue has remembered it for the next term.
 func (g *gate) Reconcile(ctx context.Context, r reconcile.Request) (reconcile.Result, error) {
-	if r == firstRequest {
-		g.once.Do(func() { close(g.started) })
-		return reconcile.Result{}, nil
+	if g.owned == nil || g.owned.shardOf == nil {
+		return g.reconciler.Reconcile(ctx, r)
 	}
-	shard := g.replica.options.shardOf(r)
-	g.requests.remember(shard, r)
-	t := g.replica.owned.of(shard)
+	t := g.owned.of(g.owned.shardOf(r))
 	if t == nil || !t.enter() {
 		return reconcile.Result{}, nil
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -23,8 +22,6 @@ const (
 	sweepEvery  = time.Minute
 )
 
-type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
-
 // requests remembers what a controller was asked to reconcile, whoever owned it. A new owner queues these requests, and not a list
 // of objects, because they have passed the controller's predicates and mapping functions, and include deletions.
 type requests struct {
@@ -32,7 +29,7 @@ type requests struct {
 	log    logr.Logger
 
 	mu      sync.Mutex
-	queue   queue // nil until the controller starts, and nothing is remembered before that
+	queue   queue // nil until the controller's sources start, and nothing is remembered before that
 	byShard map[int]map[reconcile.Request]sighting
 }
 
@@ -75,7 +72,7 @@ func (rs *requests) queueAll(shard int) {
 	}
 	slices.SortFunc(all, func(a, b entry) int { return b.last.Compare(a.last) })
 	for _, e := range all {
-		if prioritized, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
+		if prioritized, ok := q.(priorityQueue); ok {
 			prioritized.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, e.request)
 		} else {
 			q.Add(e.request)

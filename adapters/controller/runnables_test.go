@@ -19,7 +19,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/controller"
-	"github.com/omnirelay/leadership/internal/testkit/poll"
 	"github.com/omnirelay/leadership/internal/testkit/virtual"
 )
 
@@ -61,7 +60,7 @@ type webhooks struct {
 func (s webhooks) Start(ctx context.Context) error { return s.start(ctx) }
 
 func TestRunnablesStartWhereTheyBelong(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, _ string) {
+	inModes(t, allModes, func(t *testing.T, w *world, _ string) {
 		started := &marks{set: map[string]bool{}}
 		w.setup = func(r *replica, _ *builder.Builder) {
 			must(t, r.Add(started.runnable(r.name+" leader")))
@@ -73,7 +72,7 @@ func TestRunnablesStartWhereTheyBelong(t *testing.T) {
 			})))
 		}
 		w.api.put("Secret", "n/x", "1")
-		a, b := w.pair(leaderScope)
+		a, b := w.pair(w.leaderScope())
 		const first = "a leader, a unelected, a unwrapped, a webhooks, "
 		if pass(time.Minute); started.String() != first+"b unelected, b webhooks" {
 			t.Errorf("started: %v", started)
@@ -82,14 +81,14 @@ func TestRunnablesStartWhereTheyBelong(t *testing.T) {
 		if pass(time.Minute); started.String() != first+"b leader, b unelected, b unwrapped, b webhooks" || a.running() || !b.running() {
 			t.Fatalf("after the failover, started: %v; running: %t and %t", started, a.running(), b.running())
 		}
-		if wantError(t, a.err, "cannot restart"); !errors.Is(a.err, client.ErrLeaseLapsed) {
+		if wantError(t, a.err, "leader election lost"); !errors.Is(a.err, client.ErrLeaseLapsed) {
 			t.Errorf("%v does not give the cause", a.err)
 		}
 	})
 }
 
 func TestAHandoverWaitsForALeaderRunnableAndEndsTheProcess(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, _ string) {
+	inModes(t, allModes, func(t *testing.T, w *world, _ string) {
 		events := make(chan string, 4)
 		w.setup = func(r *replica, _ *builder.Builder) {
 			must(t, r.Add(manager.RunnableFunc(func(ctx context.Context) error {
@@ -100,19 +99,19 @@ func TestAHandoverWaitsForALeaderRunnableAndEndsTheProcess(t *testing.T) {
 				return ctx.Err()
 			})))
 		}
-		a, b := w.pair(leaderScope)
-		w.askToTransfer(leaderScope, b)
+		a, b := w.pair(w.leaderScope())
+		w.askToTransfer(w.leaderScope(), b)
 		if got := []string{<-events, <-events, <-events}; !slices.Equal(got, []string{"a starts", "a stops", "b starts"}) {
 			t.Errorf("the order is %q", got)
 		}
 		<-a.ended
-		wantError(t, a.err, "cannot restart")
+		wantError(t, a.err, "leader election lost")
 	})
 }
 
 func TestRebalancingDoesNotEndTheLeader(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, nameShards.withShards(2))
 		a := w.start("a")
 		<-a.Elected()
 		w.Transfer("shard/test/0000", w.start("b").client)
@@ -125,39 +124,27 @@ func TestRebalancingDoesNotEndTheLeader(t *testing.T) {
 	})
 }
 
-func TestARunnableThatHasReturnedDoesNotEndTheProcess(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t, 0)
-		w.setup = func(r *replica, _ *builder.Builder) {
-			must(t, r.Add(manager.RunnableFunc(func(context.Context) error { return nil })))
-		}
-		a, b := w.pair(leaderScope)
-		w.Transfer(leaderScope, b.client)
-		if pass(time.Minute); !a.running() {
-			t.Errorf("the replica has ended with %v", a.err)
-		}
-	})
-}
-
 func TestElectedHoldsTheScopeUntilTheProcessEnds(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, _ string) {
-		a, b := w.pair(leaderScope)
+	inModes(t, allModes, func(t *testing.T, w *world, _ string) {
+		a, b := w.pair(w.leaderScope())
 		<-a.Elected()
 		select {
 		case <-b.Elected():
 			t.Fatal("the standby counts as elected")
 		case <-time.After(time.Minute):
 		}
-		w.askToTransfer(leaderScope, b)
-		if <-b.Elected(); a.running() {
-			t.Fatal("two processes count as elected")
+		w.askToTransfer(w.leaderScope(), b)
+		<-a.ended
+		ended := time.Now()
+		if <-b.Elected(); time.Since(ended) < 10*time.Second {
+			t.Errorf("the process had only %v to exit", time.Since(ended))
 		}
-		wantError(t, a.err, "cannot restart")
+		wantError(t, a.err, "leader election lost")
 	})
 }
 
 func TestAFailedRunnableReleasesTheScopes(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, scope string) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 		w.api.put("ConfigMap", "n/x", "1")
 		a, b := w.pair(scope)
 		must(t, a.Add(unelected{func(context.Context) error { return errors.New("broken") }}))
@@ -168,9 +155,10 @@ func TestAFailedRunnableReleasesTheScopes(t *testing.T) {
 }
 
 func TestAControllerCanBeWrappedAfterTheStart(t *testing.T) {
-	inBothModes(t, func(t *testing.T, w *world, scope string) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 		reconciled := &marks{set: map[string]bool{}}
 		w.api.put("Secret", "n/x", "1")
+		w.configure = func(o *ctrl.Options) { o.Controller.EnableWarmup = new(false) } // see world.start
 		a, b := w.pair(scope)
 		for _, r := range []*replica{a, b} {
 			must(t, controller.Complete(r.Manager, ctrl.NewControllerManagedBy(r.Manager).For(&corev1.Secret{}), reconcile.Func(func(context.Context, ctrl.Request) (ctrl.Result, error) {
@@ -182,39 +170,55 @@ func TestAControllerCanBeWrappedAfterTheStart(t *testing.T) {
 			t.Errorf("reconciled by %q", reconciled)
 		}
 		w.Transfer(scope, b.client)
-		if pass(time.Minute); reconciled.String() != "a, b" || !a.running() {
+		if pass(time.Minute); reconciled.String() != "a, b" || a.running() == (w.shards == 0) {
 			t.Errorf("after the handover, reconciled by %q; the predecessor runs: %t", reconciled, a.running())
 		}
 	})
 }
 
-func TestCompleteWorksWithAPlainManagerInATest(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		l := &link{server: &apiServer{changed: make(chan struct{})}}
-		l.server.put("ConfigMap", "n/x", "1")
-		mgr, err := ctrl.NewManager(l.config(), managerOptions())
-		must(t, err)
-		ctx, stop := context.WithTimeout(t.Context(), poll.Limit)
-		defer stop()
-		must(t, controller.Complete(mgr, ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{}), reconcile.Func(func(context.Context, ctrl.Request) (ctrl.Result, error) {
-			stop()
-			return ctrl.Result{}, nil
-		})))
-		if must(t, mgr.Start(ctx)); !errors.Is(ctx.Err(), context.Canceled) {
-			t.Error("the reconciler was not called")
+func TestCompleteKeepsAControllerAtItsOwnerWhateverItsOptions(t *testing.T) {
+	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+		w.configure = func(o *ctrl.Options) { o.Controller.NeedLeaderElection = new(false) }
+		a, b := w.pair(scope)
+		w.api.put("ConfigMap", "n/x", "1")
+		w.firstCall(a, "n/x")
+		if pass(time.Minute); len(w.callsOf(b, "n/x")) > 0 {
+			t.Error("both replicas reconcile")
 		}
+	})
+}
+
+func TestWithoutAnElectionAControllerNeedsNoNodes(t *testing.T) {
+	inModes(t, []mode{{"single", "", false, 0}, {"shards", "", false, 8}}, func(t *testing.T, w *world, _ string) {
+		w.api.put("ConfigMap", "n/x", "1")
+		eachNode(w.Cut)
+		w.firstCall(w.start("a"), "n/x")
+		w.plain = true // as in a suite with envtest
+		w.firstCall(w.start("b"), "n/x")
 	})
 }
 
 func TestBadOptionsAreRefused(t *testing.T) {
 	for want, o := range map[string]controller.Options{
-		`Name is ""`:      {},
 		"without a slash": {Name: "a/b"},
 		"Name: ":          {Name: "a b"},
 		"Shards is -1":    {Name: "a", Shards: -1},
-		"at most 10000":   {Name: "a", Shards: 10001},
+		"at most 10000":   {Shards: 10001},
 	} {
 		_, err := controller.NewManager((&link{}).config(), managerOptions(), o)
 		wantError(t, err, want)
 	}
+	virtual.Test(t, func(t *testing.T) {
+		c := newWorld(t, withLease).Member(client.Options{MemberID: "a"})
+		for want, lease := range map[string][2]string{
+			"LeaderElectionID must be configured": {"n", ""},
+			"specify LeaderElectionNamespace":     {"", "test"},
+			`after the lock "n/a b"`:              {"n", "a b"},
+		} {
+			options := managerOptions()
+			options.LeaderElection, options.LeaderElectionNamespace, options.LeaderElectionID = true, lease[0], lease[1]
+			_, err := controller.NewManager((&link{}).config(), options, controller.Options{Client: c})
+			wantError(t, err, want)
+		}
+	})
 }

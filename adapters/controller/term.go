@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
 	"github.com/omnirelay/leadership/adapters/client"
 )
 
@@ -21,7 +23,7 @@ const (
 // term is one leadership of one scope, and counts the work that runs under it.
 type term struct {
 	led  context.Context // of [client.Client.Run]; no work is admitted after it has ended
-	work context.Context // ends when admitted work must stop
+	work context.Context // carries the token, and ends when admitted work must stop
 	cut  context.CancelCauseFunc
 
 	mu      sync.Mutex
@@ -30,7 +32,7 @@ type term struct {
 
 func newTerm(led context.Context) *term {
 	t := &term{led: led}
-	t.work, t.cut = context.WithCancelCause(context.Background())
+	t.work, t.cut = context.WithCancelCause(client.WithLeadership(context.Background(), led))
 	return t
 }
 
@@ -63,7 +65,7 @@ func (t *term) mustStop() error {
 		return nil
 	}
 	switch cause := context.Cause(t.led); {
-	case errors.Is(cause, client.ErrLeaseLapsed), errors.Is(cause, client.ErrTaken), errors.Is(cause, errUnreachable):
+	case errors.Is(cause, client.ErrLeaseLapsed), errors.Is(cause, client.ErrTaken), errors.Is(cause, errUnusable):
 		return cause
 	case client.Lapsing(t.led):
 		return client.ErrLeaseLapsed
@@ -71,7 +73,7 @@ func (t *term) mustStop() error {
 	return nil
 }
 
-// finish waits for the admitted work after led has ended. It returns an error if that work outlasts the lease.
+// finish waits for the admitted work of a shard that is lost. It returns an error if that work outlasts the lease.
 func (t *term) finish() error {
 	defer t.cut(client.ErrReturned)
 	// Polls are counted, and not time, because the work cannot return while the whole process is paused.
@@ -88,56 +90,43 @@ func (t *term) finish() error {
 	return nil
 }
 
-// context returns the context for admitted work. It carries the token, and also ends with parent.
-func (t *term) context(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(client.WithLeadership(parent, t.led))
-	detach := context.AfterFunc(t.work, func() { cancel(context.Cause(t.work)) })
-	return &workContext{ctx, t, cancel}, func() { detach(); cancel(nil) }
+// run starts one of the leader's runnables. They all get the same ctx, so its end ends the work of the term.
+func (t *term) run(ctx context.Context, r manager.Runnable) error {
+	if !t.enter() {
+		return nil
+	}
+	defer t.leave()
+	context.AfterFunc(ctx, func() { t.cut(context.Cause(ctx)) })
+	return r.Start(&workContext{t.work, t, ctx})
 }
 
-// workContext reads the clock in Err, as the context of Run does, because timers fire late after a pause.
+// context returns the context of a reconcile. As in controller-runtime, only a context with a deadline ends with the call.
+func (t *term) context(call context.Context) (context.Context, context.CancelFunc) {
+	ctx := &workContext{t.work, t, call}
+	if deadline, ok := call.Deadline(); ok {
+		return context.WithDeadline(ctx, deadline)
+	}
+	return ctx, func() {}
+}
+
+// workContext is the context of a term's work, with the values of a call.
 type workContext struct {
 	context.Context
-	term   *term
-	cancel context.CancelCauseFunc
+	term *term
+	call context.Context
 }
 
+// Err reads the clock, as the context of Run does, because timers fire late after a pause.
 func (c *workContext) Err() error {
 	if err := c.term.mustStop(); err != nil {
-		c.cancel(err)
+		c.term.cut(err)
 	}
 	return c.Context.Err()
 }
 
-// owned holds the terms under which this replica reconciles, by shard.
-type owned struct {
-	mu    sync.RWMutex
-	terms map[int]*term
-}
-
-func (o *owned) add(shard int, t *term) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.terms == nil {
-		o.terms = map[int]*term{}
+func (c *workContext) Value(key any) any {
+	if v := c.Context.Value(key); v != nil {
+		return v
 	}
-	o.terms[shard] = t
-}
-
-// of returns the last term of a shard, which may have ended, or nil.
-func (o *owned) of(shard int) *term {
-	o.mu.RLock()
-	defer o.mu.RUnlock()
-	return o.terms[shard]
-}
-
-func (o *owned) idle() bool {
-	o.mu.RLock()
-	defer o.mu.RUnlock()
-	for _, t := range o.terms {
-		if !t.idle() {
-			return false
-		}
-	}
-	return true
+	return c.call.Value(key)
 }

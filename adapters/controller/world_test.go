@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -39,16 +41,47 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-const leaderScope = "controller/test"
+// mode is a way to use the module.
+type mode struct {
+	title  string
+	name   string // of the options
+	lease  bool   // the manager has LeaderElection, with the Lease n/test
+	shards int
+}
+
+var (
+	withLease   = mode{"lease", "", true, 0}
+	withName    = mode{"name", "test", false, 0}
+	leaseShards = mode{"lease and shards", "", true, 1}
+	nameShards  = mode{"name and shards", "test", false, 1}
+
+	singleModes = []mode{withLease, withName, {"name and lease", "test", true, 0}}
+	shardModes  = []mode{leaseShards, nameShards}
+	allModes    = slices.Concat(singleModes, shardModes)
+)
+
+func (m mode) withShards(n int) mode { m.shards = n; return m }
+
+func (m mode) leaderScope() string { return "controller/" + cmp.Or(m.name, "n/test") }
+
+// scope is the one that owns every object, if there is at most one shard.
+func (m mode) scope() string {
+	if m.shards == 0 {
+		return m.leaderScope()
+	}
+	return "shard/" + cmp.Or(m.name, "n.test") + "/0000"
+}
 
 // world is a cluster of nodes, an API server and the replicas of a controller, in virtual time.
 type world struct {
 	*leadershiptest.Cluster
-	t       *testing.T
-	api     *apiServer
-	options controller.Options
+	t   *testing.T
+	api *apiServer
 
 	// These apply to the replicas that start afterwards.
+	mode
+	plain     bool // the manager is controller-runtime's own
+	key       func(ctrl.Request) string
 	configure func(*ctrl.Options)
 	setup     func(*replica, *builder.Builder)
 	reconcile func(ctx context.Context, r *replica, name string) (ctrl.Result, error)
@@ -64,20 +97,20 @@ type call struct {
 	value    string // of the cached ConfigMap
 }
 
-func newWorld(t *testing.T, shards int) *world {
+func newWorld(t *testing.T, m mode) *world {
 	return &world{
-		Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, api: &apiServer{changed: make(chan struct{})},
-		options:   controller.Options{Name: "test", Shards: shards},
+		Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, mode: m,
+		api:       &apiServer{changed: make(chan struct{}), leases: map[string]coordinationv1.Lease{}},
 		configure: func(*ctrl.Options) {},
 		setup:     func(*replica, *builder.Builder) {},
 		reconcile: func(context.Context, *replica, string) (ctrl.Result, error) { return ctrl.Result{}, nil },
 	}
 }
 
-// inBothModes runs a test with a single leader, and with one shard. The scope is the one that owns every object.
-func inBothModes(t *testing.T, test func(t *testing.T, w *world, scope string)) {
-	virtual.Run(t, "leader", func(t *testing.T) { test(t, newWorld(t, 0), leaderScope) })
-	virtual.Run(t, "shard", func(t *testing.T) { test(t, newWorld(t, 1), "shard/test/0000") })
+func inModes(t *testing.T, modes []mode, test func(t *testing.T, w *world, scope string)) {
+	for _, m := range modes {
+		virtual.Run(t, m.title, func(t *testing.T) { test(t, newWorld(t, m), m.scope()) })
+	}
 }
 
 type replica struct {
@@ -91,12 +124,18 @@ type replica struct {
 }
 
 func (w *world) start(name string) *replica {
-	r := &replica{link: &link{server: w.api}, name: name, client: w.Member(client.Options{MemberID: name}), ended: make(chan struct{})}
-	options, o := managerOptions(), w.options
+	r := &replica{link: &link{server: w.api, warm: make(chan struct{})}, name: name, client: w.Member(client.Options{MemberID: name}), ended: make(chan struct{})}
+	options := managerOptions()
+	if w.lease {
+		options.LeaderElection, options.LeaderElectionNamespace, options.LeaderElectionID = true, "n", "test"
+	}
 	w.configure(&options)
-	o.Client = r.client
 	var err error
-	r.Manager, err = controller.NewManager(r.config(), options, o)
+	if w.plain {
+		r.Manager, err = ctrl.NewManager(r.config(), options)
+	} else {
+		r.Manager, err = controller.NewManager(r.config(), options, controller.Options{Name: w.mode.name, Shards: w.shards, Key: w.key, Client: r.client})
+	}
 	must(w.t, err)
 	b, reconciler := ctrl.NewControllerManagedBy(r.Manager).For(&corev1.ConfigMap{}), w.reconcile
 	w.setup(r, b)
@@ -110,12 +149,18 @@ func (w *world) start(name string) *replica {
 	var ctx context.Context
 	ctx, r.stop = context.WithCancel(w.t.Context())
 	go func() { r.err = r.Start(ctx); close(r.ended) }()
-	w.t.Cleanup(func() { <-r.ended; time.Sleep(10 * time.Second) }) // the inner manager may outlast Start
+	go func() { // a controller that starts during its Warmup waits for a mutex, which would stop virtual time
+		pass(time.Millisecond)
+		r.GetCache().WaitForCacheSync(ctx)
+		pass(300 * time.Millisecond)
+		close(r.warm)
+	}()
+	w.t.Cleanup(func() { <-r.ended; time.Sleep(time.Minute) }) // the inner manager may outlast Start
 	return r
 }
 
 func (l *link) config() *rest.Config {
-	return &rest.Config{Host: "http://api.invalid", Transport: l, QPS: -1}
+	return &rest.Config{Host: "http://api.invalid", Transport: l, QPS: -1, ContentConfig: rest.ContentConfig{ContentType: "application/json"}}
 }
 
 func managerOptions() ctrl.Options {
@@ -135,6 +180,19 @@ func (w *world) pair(scope string) (a, b *replica) {
 	w.AwaitLeader(scope, a.client)
 	b = w.start("b")
 	pass(5 * time.Second)
+	return a, b
+}
+
+// followerPair is like pair, but with shards, b is the leader. The process of a can then outlast the loss of its scope.
+func (w *world) followerPair(scope string) (a, b *replica) {
+	if w.shards == 0 {
+		return w.pair(scope)
+	}
+	b = w.start("b")
+	w.AwaitLeader(scope, b.client)
+	a = w.start("a")
+	pass(5 * time.Second)
+	w.Transfer(scope, a.client)
 	return a, b
 }
 
@@ -178,6 +236,12 @@ func (w *world) askToTransfer(scope string, to *replica) {
 	w.t.Helper()
 	_, err := w.Registry().Transfer(w.t.Context(), &controlpb.TransferRequest{RequestId: rand.Text(), Scope: scope, ToMember: to.name})
 	must(w.t, err)
+}
+
+func eachNode(do func(name string)) {
+	for _, name := range []string{"node-1", "node-2", "node-3"} {
+		do(name)
+	}
 }
 
 // pass advances virtual time.

@@ -3,13 +3,15 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {name: mirror}
 ---
-# Only what the reconciler needs. The election uses no Kubernetes objects.
+# What the reconciler needs, and then what the election needs.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: mirror}
 rules:
   - {apiGroups: [""], resources: [configmaps], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update]}
+  - {apiGroups: [""], resources: [events], verbs: [create, patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -43,7 +45,7 @@ spec:
         - name: controller
           image: example.com/mirror:1
           # Without -shards, one replica reconciles everything, and the others stand by.
-          args: ["-shards=32", "-namespace=$(NAMESPACE)", "-probes=:8081"]
+          args: ["-leader-elect", "-shards=32", "-namespace=$(NAMESPACE)", "-probes=:8081"]
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: OMNIRELAY_PROCESS, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

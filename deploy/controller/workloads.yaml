@@ -1,2 +1,2 @@
 workloads:
-  - {namespace: mirror, serviceAccount: mirror, scopes: [controller/mirror, "shard/mirror/*"], configMap: leadership}
+  - {namespace: mirror, serviceAccount: mirror, scopes: [controller/mirror/mirror, "shard/mirror.mirror/*"], configMap: leadership}

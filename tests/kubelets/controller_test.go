@@ -29,7 +29,7 @@ func TestTheExampleController(t *testing.T) {
 	o.run(install, mirror+`patch deployment mirror --patch '{"spec": {"template": `+asideSpec+`}}'`, refreshFiles)
 	o.want(`\nmirror-\S+$`, recipe[1])
 	o.run(mirror + "rollout status --timeout 5m deployment/mirror")
-	o.want("^no$", mirror+"auth can-i get leases --as system:serviceaccount:mirror:mirror || true")
+	o.want(`^mirror-\S+@controller/mirror/mirror:production:\d+$`, mirror+"get lease mirror -o 'jsonpath={.spec.holderIdentity}'")
 
 	o.setMirrored("first")
 	pods := o.awaitMirrored("first")

@@ -25,6 +25,7 @@ import (
 const label = "example.com/mirror"
 
 func main() {
+	elect := flag.Bool("leader-elect", false, "hold an election among the replicas")
 	shards := flag.Int("shards", 0, "the number of shards, or 0 for a single leader")
 	namespace := flag.String("namespace", "", "the only namespace to watch; the default is all")
 	probes := flag.String("probes", "", "the address that serves /readyz, such as :8081")
@@ -37,7 +38,11 @@ func main() {
 		Cache:                  cache.Options{DefaultLabelSelector: labelled, DefaultNamespaces: map[string]cache.Config{*namespace: {}}},
 		Metrics:                metrics.Options{BindAddress: "0"},
 		HealthProbeBindAddress: *probes,
-	}, leadership.Options{Name: "mirror", Shards: *shards})
+
+		LeaderElection:          *elect,
+		LeaderElectionID:        "mirror",
+		LeaderElectionNamespace: *namespace, // in a pod, the default is the pod's own
+	}, leadership.Options{Shards: *shards})
 	check(err)
 	check(mgr.AddReadyzCheck("ping", healthz.Ping))
 	check((&mirror{mgr.GetClient()}).SetupWithManager(mgr))
@@ -48,7 +53,7 @@ type mirror struct{ client.Client }
 
 func (r *mirror) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{}).Owns(&corev1.Secret{})
-	return leadership.Complete(mgr, b, r)
+	return leadership.Complete(mgr, b, r) // without shards, b.Complete(r) is enough
 }
 
 func (r *mirror) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
