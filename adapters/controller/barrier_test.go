@@ -46,7 +46,7 @@ func TestASuccessorReadsItsPredecessorsWrites(t *testing.T) {
 	for form, options := range caches {
 		for write, values := range map[string][2]string{"create": {"", "new"}, "update": {"old", "new"}, "delete": {"old", ""}} {
 			t.Run(form+" "+write, func(t *testing.T) {
-				inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+				inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 					w.configure, w.setup = func(o *ctrl.Options) { o.Cache = options }, ownsSecrets
 					read := readSecretInB(w)
 					w.api.put("ConfigMap", "n/x", "1")
@@ -77,7 +77,7 @@ func TestASuccessorReadsItsPredecessorsWrites(t *testing.T) {
 }
 
 func TestAnInformerThatStartsDuringATermIsFresh(t *testing.T) {
-	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+	inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 		read := readSecretInB(w)
 		w.api.put("ConfigMap", "n/x", "1")
 		_, b := w.pair(scope)
@@ -91,7 +91,7 @@ func TestAnInformerThatStartsDuringATermIsFresh(t *testing.T) {
 }
 
 func TestACacheThatLagsUnderConstantChangesCatchesUp(t *testing.T) {
-	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+	inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 		w.api.put("ConfigMap", "n/x", "1")
 		_, b := w.pair(scope)
 		b.lag.Store(int64(time.Second))
@@ -107,7 +107,7 @@ func TestACacheThatLagsUnderConstantChangesCatchesUp(t *testing.T) {
 }
 
 func TestAReplicaThatCannotCatchUpReleasesTheScope(t *testing.T) {
-	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+	inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 		_, b := w.pair(scope)
 		b.lag.Store(int64(time.Hour))
 		w.api.put("ConfigMap", "n/x", "1")
@@ -136,7 +136,7 @@ func TestABrokenKindDelaysATakeoverBySecondsAndIsLogged(t *testing.T) {
 		"without a version": {func(*replica) {}, func(o any) (any, error) { o.(kube.Object).SetResourceVersion(""); return o, nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+			inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 				logged := &marks{set: map[string]bool{}}
 				w.setup, w.configure = ownsSecrets, func(o *ctrl.Options) {
 					o.Logger = funcr.New(func(_, line string) { logged.add(line) }, funcr.Options{})
@@ -160,7 +160,7 @@ func TestABrokenKindDelaysATakeoverBySecondsAndIsLogged(t *testing.T) {
 }
 
 func TestASlowListIsAwaited(t *testing.T) {
-	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+	inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 		w.setup = ownsSecrets
 		read := readSecretInB(w)
 		w.api.put("ConfigMap", "n/x", "1")

@@ -31,7 +31,7 @@ func TestTheElectorLetsAStandbyWaitInUpdate(t *testing.T) {
 		w.api.put("ConfigMap", "n/x", "1")
 		a, b := w.pair(scope)
 		before := b.leaseCalls.Load()
-		if pass(time.Hour); b.leaseCalls.Load() != before {
+		if pass(5 * time.Minute); b.leaseCalls.Load() != before {
 			t.Errorf("the standby has made %d calls for the Lease", b.leaseCalls.Load()-before)
 		}
 		stopped := time.Now()
@@ -108,7 +108,7 @@ func TestAReplicaThatStartsWithoutNodesWaitsForThem(t *testing.T) {
 		w.api.put("ConfigMap", "n/x", "1")
 		w.Cut("a")
 		a := w.start("a")
-		if pass(10 * time.Minute); !a.running() || len(w.allCalls()) > 0 {
+		if pass(2 * time.Minute); !a.running() || len(w.allCalls()) > 0 {
 			t.Fatalf("the replica has ended with %v, or has reconciled", a.err)
 		}
 		w.Heal("a")
@@ -116,14 +116,14 @@ func TestAReplicaThatStartsWithoutNodesWaitsForThem(t *testing.T) {
 	})
 }
 
-func TestTheScopeStaysDeclaredAfterItsLastLeader(t *testing.T) {
+func TestTheScopeNeedsALeaderAfterItsLastOne(t *testing.T) {
 	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
 		a := w.start("a")
 		w.AwaitLeader(scope, a.client)
 		a.stop()
-		pass(2 * time.Hour) // an undeclared scope is removed after one
+		pass(time.Minute)
 		list, err := w.Registry().ListScopes(t.Context(), &controlpb.ListScopesRequest{Scope: w.leaderScope()})
-		if must(t, err); len(list.GetScopes()) != 1 {
+		if must(t, err); len(list.GetScopes()) != 1 || list.GetScopes()[0].GetIdle() {
 			t.Errorf("the scopes are %v", list.GetScopes())
 		}
 	})

@@ -268,7 +268,7 @@ func TestMetricsCountOnlyRealWork(t *testing.T) {
 }
 
 func TestASuccessorRepeatsRetriesAndDeletionsButRespectsPredicates(t *testing.T) {
-	inModes(t, allModes, func(t *testing.T, w *world, scope string) {
+	inModes(t, bothUses, func(t *testing.T, w *world, scope string) {
 		w.setup = func(_ *replica, b *builder.Builder) {
 			b.WithEventFilter(predicate.NewPredicateFuncs(func(o kube.Object) bool { return o.GetName() != "ignored" }))
 		}

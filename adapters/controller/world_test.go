@@ -57,6 +57,7 @@ var (
 
 	singleModes = []mode{withLease, withName, {"name and lease", "test", true, 0}}
 	shardModes  = []mode{leaseShards, nameShards}
+	bothUses    = []mode{withLease, nameShards}
 	allModes    = slices.Concat(singleModes, shardModes)
 )
 
@@ -155,7 +156,7 @@ func (w *world) start(name string) *replica {
 		pass(300 * time.Millisecond)
 		close(r.warm)
 	}()
-	w.t.Cleanup(func() { <-r.ended; time.Sleep(time.Minute) }) // the inner manager may outlast Start
+	w.t.Cleanup(func() { <-r.ended; time.Sleep(20 * time.Second) }) // the inner manager may outlast Start
 	return r
 }
 

@@ -16,34 +16,57 @@ import (
 	"github.com/omnirelay/leadership/tests/internal/harness"
 )
 
-// TestExampleController compiles the last release's example controller, unchanged, against today's adapters/controller. It must
-// reconcile an object under a fencing token and exit at SIGTERM, both as a single leader and with shards.
+// TestExampleController compiles the last release's example controller, unchanged, against that release and against today's
+// adapters/controller. In a rolling update, both as a single leader and with shards, the two must hold one election, reconcile
+// under fencing tokens, and exit at SIGTERM.
 func TestExampleController(t *testing.T) {
 	t.Parallel()
 	const dir = "adapters/controller"
-	program := filepath.Join(t.TempDir(), "controller")
-	mustRun(t, filepath.Join(today.dir, dir), "nice", "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", program, filepath.Join(released.dir, dir, "example/main.go"))
-	c, kubeconfig := startNode(t), startKubernetes(t)
-	mirrored := regexp.MustCompile(`^a [1-9]\d*$`)
-	for _, shards := range []string{"0", "8"} {
-		name := "shards-" + shards
-		replica := startProgram(t, append(c.variables(), "KUBECONFIG="+kubeconfig), program, "-shards", shards, "-namespace", "default")
-		for _, args := range [][]string{{"create", "configmap", name, "--from-literal=value=a"}, {"label", "configmap", name, "example.com/mirror=yes"}} {
-			_, err := kubectl(kubeconfig, args...)
-			must(t, err)
-		}
-		harness.Await(t, patience, "the Secret "+name, func() error {
-			out, err := kubectl(kubeconfig, "get", "secret", name, `--template={{base64decode .data.value}} {{index .metadata.annotations "example.com/fence"}}`)
-			if err != nil || !mirrored.MatchString(out) {
-				return fmt.Errorf("its value and fence are %q (%w); the controller says:\n%s", out, err, replica.said())
-			}
-			return nil
-		})
-		replica.Signal(syscall.SIGTERM)
-		if code := replica.awaitExit(); code != 0 {
-			t.Errorf("with %s shards, the controller exited with code %d:\n%s", shards, code, replica.said())
-		}
+	programs := map[*source]string{}
+	for _, s := range []*source{released, today} {
+		programs[s] = filepath.Join(t.TempDir(), "controller")
+		mustRun(t, filepath.Join(s.dir, dir), "nice", "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", programs[s], filepath.Join(released.dir, dir, "example/main.go"))
 	}
+	c, kubeconfig := startNode(t), startKubernetes(t)
+	for _, shards := range []string{"0", "8"} {
+		start := func(s *source, process string) *call {
+			return startProgram(t, append(c.variables(), "KUBECONFIG="+kubeconfig, "OMNIRELAY_PROCESS="+process), programs[s], "-shards", shards, "-namespace", "default")
+		}
+		stop := func(replica *call) {
+			replica.Signal(syscall.SIGTERM)
+			if code := replica.awaitExit(); code != 0 {
+				t.Errorf("with %s shards, the controller exited with code %d:\n%s", shards, code, replica.said())
+			}
+		}
+		old := start(released, "old")
+		awaitMirror(t, kubeconfig, "before-"+shards, "old", old)
+		next := start(today, "new")
+		next.awaitMatch("waiting to lead.* scope=controller/mirror ")
+		if shards == "0" {
+			awaitMirror(t, kubeconfig, "during", "old", old)
+		}
+		stop(old)
+		awaitMirror(t, kubeconfig, "after-"+shards, "new", next)
+		stop(next)
+	}
+}
+
+// awaitMirror creates a ConfigMap, and waits until a process has copied it under a fencing token.
+func awaitMirror(t *testing.T, kubeconfig, name, process string, replica *call) {
+	t.Helper()
+	for _, args := range [][]string{{"create", "configmap", name, "--from-literal=value=a"}, {"label", "configmap", name, "example.com/mirror=yes"}} {
+		_, err := kubectl(kubeconfig, args...)
+		must(t, err)
+	}
+	const template = `--template={{base64decode .data.value}} {{with .metadata.annotations}}{{index . "example.com/process"}} {{index . "example.com/fence"}}{{end}}`
+	mirrored := regexp.MustCompile(`^a ` + process + ` [1-9]\d*$`)
+	harness.Await(t, patience, "the Secret "+name, func() error {
+		out, err := kubectl(kubeconfig, "get", "secret", name, template)
+		if err != nil || !mirrored.MatchString(out) {
+			return fmt.Errorf("its value, writer and fence are %q (%w); the controller says:\n%s", out, err, replica.said())
+		}
+		return nil
+	})
 }
 
 // startKubernetes starts a private kube-apiserver, and returns the path of its administrator's kubeconfig.

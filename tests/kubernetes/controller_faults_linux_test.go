@@ -35,7 +35,7 @@ func TestControllersSurviveFaults(t *testing.T) {
 		name   string
 		shards int
 	}{{"widgets", 32}, {"single", 0}} {
-		s.settings.Name, s.settings.Shards = mode.name, mode.shards
+		s.settings.ID, s.settings.Shards = mode.name, mode.shards
 		f := &troubled{controllerSite: s}
 		f.add()
 		f.add()
@@ -136,9 +136,13 @@ func (f *troubled) pause(r *controllerReplica) {
 	r.Signal(syscall.SIGCONT)
 	r.pauses = append(r.pauses, timeSpan{from, machineTime()})
 	f.awaitChanges(400)
-	if r.Ended() { // it may, if the machine is too busy to run its cancelled reconciles
+	if r.Ended() { // a leader must, and any replica may if the machine is too busy to run its cancelled reconciles
 		f.t.Logf("%s has exited after its pause", r.name)
+		f.add()
 		return
+	}
+	if f.settings.Shards == 0 {
+		f.t.Errorf("%s goes on after its term", r.name)
 	}
 	f.live = append(f.live, r)
 }
@@ -163,41 +167,45 @@ func (s *controllerSite) awaitMachineTime(when time.Duration) {
 	})
 }
 
-// This follows the recipe of docs/build/controllers.md, forwards and backwards, in rolling updates of two replicas.
-func TestControllerMovesFromKubernetesLeases(t *testing.T) {
+// This follows the recipes of docs/build/controllers.md and the changelog, in rolling updates of two replicas.
+func TestControllerMovesBetweenElections(t *testing.T) {
 	s := newControllerSite(t, 100)
-	s.settings.TTL, s.settings.Margin, s.settings.Waits = patientTTL, patientMargin, 10*time.Millisecond
+	s.settings.TTL, s.settings.Margin, s.settings.Waits, s.settings.Releases = patientTTL, patientMargin, 10*time.Millisecond, true
 	f := &troubled{controllerSite: s}
-	release := func(plain, lease bool) { s.settings.Plain, s.settings.Lease = plain, lease }
-	rollOut := func(plain, lease bool) {
-		release(plain, lease)
+	release := func(plain, lease bool, name string) {
+		s.settings.Plain, s.settings.Lease, s.settings.Name = plain, lease, name
+	}
+	rollOut := func(plain, lease bool, name string) {
+		release(plain, lease, name)
 		for _, old := range slices.Clone(f.live) {
-			f.inject(fmt.Sprintf("a replica starts with the module %t and the Lease %t", !plain, lease), f.add)
+			f.inject(fmt.Sprintf("a replica starts with the module %t, the Lease %t and the name %q", !plain, lease, name), f.add)
 			f.remove(old).terminate()
 			f.busiest()
 		}
 	}
 	var stop func()
 	f.changes, stop = s.keepChanging()
-	release(true, true)
+	release(true, true, "")
 	f.add()
 	f.add()
-	rollOut(false, true)
-	rollOut(false, false)
-	rollOut(false, true)
-	rollOut(true, true)
+	rollOut(false, true, "")
+	rollOut(false, true, "widgets")
+	rollOut(false, false, "widgets")
+	rollOut(false, true, "widgets")
+	rollOut(false, true, "")
+	rollOut(true, true, "")
 	stop()
 	s.awaitConvergence()
 	v := s.judge()
 	v.stale = nil // Kubernetes' election does not wait for the cache
 	v.check(t)
 
-	t.Log("the first step is skipped")
+	t.Log("a release has neither the Lease nor the scope of its predecessor")
 	f.live = nil
-	release(false, false)
+	release(false, false, "widgets")
 	f.add()
-	s.settings.Name = "another-lease" // the killed holder has not released the first one
-	release(true, true)
+	s.settings.ID = "another-lease" // the killed holder has not released the first one
+	release(true, true, "")
 	f.add()
 	f.changes, stop = s.keepChanging()
 	for _, r := range f.live {

@@ -32,35 +32,47 @@ func (d timings) String() string {
 func TestControllerFailoverBesideKubernetesLeases(t *testing.T) {
 	s := newControllerSite(t, 5000)
 	base := s.settings
-	var leases time.Duration
-	for _, row := range []struct {
-		name string
-		edit func(*replicaSettings)
+	var leases time.Duration // the first row of each group
+	for i, row := range []struct {
+		name            string
+		kills           bool
+		plain, releases bool
+		witness         string
 	}{
-		{"Kubernetes Leases, with EnableWarmup", func(r *replicaSettings) { r.Name, r.Plain, r.Lease = "leases", true, true }},
-		{"a single leader, with a witness", func(r *replicaSettings) { r.Name = "witnessed" }},
-		{"a single leader, without a witness", func(r *replicaSettings) { r.Name, r.Witness = "unwitnessed", sdk.NoWitness }},
+		{"a kill, Kubernetes' Leases", true, true, false, sdk.NoWitness},
+		{"a kill, the module with a witness", true, false, false, base.Witness},
+		{"a kill, the module without a witness", true, false, false, sdk.NoWitness},
+		{"SIGTERM, Kubernetes' Leases", false, true, false, sdk.NoWitness},
+		{"SIGTERM, Kubernetes' Leases with ReleaseOnCancel", false, true, true, sdk.NoWitness},
+		{"SIGTERM, the module without a witness", false, false, false, sdk.NoWitness},
 	} {
 		s.settings = base
-		row.edit(&s.settings)
-		took := s.failovers()
-		leases = cmp.Or(leases, took.median())
+		s.settings.ID, s.settings.Plain, s.settings.Releases, s.settings.Witness = fmt.Sprint("row-", i), row.plain, row.releases, row.witness
+		took := s.failovers(row.kills)
+		if row.plain && !row.releases {
+			leases = took.median()
+		}
 		t.Logf("%s: %v; ratio %.1f", row.name, took, float64(leases)/float64(took.median()))
 		s.judge().check(t)
 	}
 }
 
-// failovers returns the times from SIGKILL to the first reconcile of a warm standby. No ConfigMap changes, which is the slow case
-// for the module: the successor must compare its cache with a whole list.
-func (s *controllerSite) failovers() (took timings) {
+// failovers returns the times from the leader's signal to the first reconcile of a warm standby. No ConfigMap changes, which is the
+// slow case for the module: the successor must compare its cache with a whole list.
+func (s *controllerSite) failovers(kills bool) (took timings) {
 	random, leader := rand.New(rand.NewPCG(1, 2)), s.start()
 	for range *controllerRounds {
 		s.awaitAllReconciled(0, leader)
 		standby := s.start()
-		s.awaitMachineTime(machineTime() + time.Second + time.Duration(random.Int64N(int64(2*time.Second)))) // any phase of the renewals
+		s.awaitMachineTime(machineTime() + time.Second + time.Duration(random.Int64N(int64(4*time.Second)))) // any phase of the renewals
 		s.touchSecret("unrelated")
-		leader.kill()
-		took = append(took, standby.await(lineBegin, 0)-leader.killed)
+		signalled := machineTime()
+		if kills {
+			leader.kill()
+		} else {
+			leader.terminate()
+		}
+		took = append(took, standby.await(lineBegin, 0)-signalled)
 		leader = standby
 	}
 	return took
@@ -120,7 +132,7 @@ func (s *controllerSite) awaitBalancedAndIdle() {
 		}
 		shares, before := map[string]int{}, lines
 		for scope, token := range leaders.ByScope {
-			if strings.HasPrefix(scope, "shard/widgets/") {
+			if strings.HasPrefix(scope, "shard/widgets.widgets/") {
 				shares[token.Process]++
 			}
 		}

@@ -57,13 +57,15 @@ type replicaSettings struct {
 	API, Token, Journal string
 	TLS                 transport.Files
 	Nodes               []string
+	ClusterFile         string
 	Witness             string
 
-	Name        string
+	ID, Name    string // of the Lease, and of the module's options
 	Shards      int
-	Plain       bool // the manager of controller-runtime, without the module
-	Lease       bool // Kubernetes' election is on
-	TTL, Margin time.Duration
+	Plain       bool          // the manager of controller-runtime, without the module
+	Lease       bool          // the manager has LeaderElection
+	Releases    bool          // and LeaderElectionReleaseOnCancel
+	TTL, Margin time.Duration // if not 0, of the replica's own client
 	Waits       time.Duration // in each reconcile, as for I/O
 	Lag         time.Duration // of its watches
 }
@@ -78,17 +80,20 @@ func (s *replicaSettings) newManager() (ctrl.Manager, error) {
 		api.Wrap(func(next http.RoundTripper) http.RoundTripper { return laggingWatches{next, s.Lag} })
 	}
 	options := ctrl.Options{
-		Metrics: metrics.Options{BindAddress: "0"}, Controller: config.Controller{MaxConcurrentReconciles: 8, EnableWarmup: &s.Plain},
-		LeaderElection: s.Lease, LeaderElectionID: s.Name, LeaderElectionNamespace: widgetNamespace, LeaderElectionReleaseOnCancel: true,
+		Metrics: metrics.Options{BindAddress: "0"}, Controller: config.Controller{MaxConcurrentReconciles: 8, EnableWarmup: new(true)},
+		LeaderElection: s.Lease, LeaderElectionID: s.ID, LeaderElectionNamespace: widgetNamespace, LeaderElectionReleaseOnCancel: s.Releases,
 	}
 	if s.Plain {
 		return ctrl.NewManager(api, options)
 	}
-	c, err := sdk.New(sdk.Options{Endpoints: s.Nodes, OnlyEndpoints: true, TLS: s.TLS, Witness: s.Witness, TTL: s.TTL, Margin: s.Margin})
-	if err != nil {
-		return nil, err
+	o := leadership.Options{Name: s.Name, Shards: s.Shards}
+	if s.TTL > 0 {
+		var err error
+		if o.Client, err = sdk.New(sdk.Options{Endpoints: s.Nodes, OnlyEndpoints: true, TLS: s.TLS, Witness: s.Witness, TTL: s.TTL, Margin: s.Margin}); err != nil {
+			return nil, err
+		}
 	}
-	return leadership.NewManager(api, options, leadership.Options{Name: s.Name, Shards: s.Shards, Client: c})
+	return leadership.NewManager(api, options, o)
 }
 
 func (s *replicaSettings) run() error {

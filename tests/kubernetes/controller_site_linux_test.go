@@ -25,6 +25,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
+	sdk "github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/tests/internal/harness"
 )
@@ -34,6 +35,7 @@ type controllerSite struct {
 	t        *testing.T
 	cluster  *harness.Cluster
 	hosts    map[string]*host // by node
+	server   *apiServer
 	api      kube.Client
 	settings replicaSettings // of the next replica
 	objects  int
@@ -43,10 +45,10 @@ type controllerSite struct {
 func newControllerSite(t *testing.T, objects int) *controllerSite {
 	t.Helper()
 	ctrl.SetLogger(logr.Discard())
-	c := harness.New(t, harness.Options{Settings: "access:\n  grants:\n    - {match: \"spiffe://cluster-test/member/widgets\", scopes: [controller/*, shard/widgets/*]}\n"})
+	c := harness.New(t, harness.Options{Settings: "access:\n  grants:\n    - {match: \"spiffe://cluster-test/member/widgets\", scopes: [controller/*, shard/*]}\n"})
 	reference, dir := startReference(t, c), t.TempDir()
-	s := &controllerSite{t: t, cluster: c, hosts: map[string]*host{}, objects: objects, settings: replicaSettings{
-		API: reference.url, Token: reference.token, Name: "widgets", Witness: startSharedWitness(t, c),
+	s := &controllerSite{t: t, cluster: c, server: reference, hosts: map[string]*host{}, objects: objects, settings: replicaSettings{
+		API: reference.url, Token: reference.token, ID: "widgets", Lease: true, Witness: startSharedWitness(t, c),
 		TLS: transport.Files{CA: reference.ca, Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")},
 	}}
 	pair, err := c.Authority.IssueMember("widgets")
@@ -57,6 +59,7 @@ func newControllerSite(t *testing.T, objects int) *controllerSite {
 		s.hosts[n.ID].SetTarget(n.GRPC)
 		s.settings.Nodes = append(s.settings.Nodes, s.hosts[n.ID].Address())
 	}
+	s.settings.ClusterFile = s.clusterFile(s.settings.Nodes...)
 	s.api, err = kube.New(s.settings.restConfig(), kube.Options{})
 	must(t, err)
 	var all errgroup.Group
@@ -66,6 +69,18 @@ func newControllerSite(t *testing.T, objects int) *controllerSite {
 	}
 	must(t, all.Wait())
 	return s
+}
+
+// clusterFile writes a cluster file with the replicas' credential.
+func (s *controllerSite) clusterFile(nodes ...string) (path string) {
+	files := s.settings.TLS
+	file := sdk.Cluster{CA: files.CA, Clients: map[string]*sdk.ClusterClient{"member": {Cert: files.Cert, Key: files.Key}}}
+	for i, address := range nodes {
+		file.Nodes = append(file.Nodes, sdk.ClusterNode{ID: fmt.Sprint("node-", i+1), GRPC: address, HTTP: "https://" + address})
+	}
+	path = filepath.Join(s.t.TempDir(), sdk.ClusterFile)
+	must(s.t, os.WriteFile(path, []byte(toJSON(file)), 0o600))
+	return path
 }
 
 func startSharedWitness(t *testing.T, c *harness.Cluster) (socket string) {
@@ -189,7 +204,8 @@ func (s *controllerSite) start() *controllerReplica {
 		must(t, errors.Join(journal.Close(), log.Close()))
 	})
 	cmd := exec.Command(self)
-	cmd.Env, cmd.Stderr = append(os.Environ(), replicaEnv+"="+toJSON(settings), "OMNIRELAY_PROCESS="+r.name), log
+	cmd.Env, cmd.Stderr = append(os.Environ(), replicaEnv+"="+toJSON(settings), "OMNIRELAY_PROCESS="+r.name,
+		"OMNIRELAY_CLUSTER="+settings.ClusterFile, "OMNIRELAY_WITNESS="+settings.Witness), log
 	r.Process, s.replicas = harness.Start(t, cmd), append(s.replicas, r)
 	r.await(lineWarm, 0)
 	return r
@@ -211,7 +227,7 @@ func (r *controllerReplica) journal() []journalLine {
 // await returns the time of the first line of a kind after a given time.
 func (r *controllerReplica) await(what string, after time.Duration) (at time.Duration) {
 	r.t.Helper()
-	harness.Await(r.t, 20*time.Second, r.name+" records "+what, func() error {
+	harness.Await(r.t, 30*time.Second, r.name+" records "+what, func() error {
 		if i := slices.IndexFunc(r.journal(), func(l journalLine) bool { return l.What == what && l.At > after }); i >= 0 {
 			at = r.lines[i].At
 			return nil

@@ -32,6 +32,7 @@ type apiServer struct {
 	url                  string
 	ca, cert, key, token string // the first three are files
 	client               *http.Client
+	etcd                 string // the address of kube-apiserver's storage
 }
 
 // startOurs starts a cluster of one node.
@@ -51,7 +52,7 @@ func startOurs(t *testing.T) (*apiServer, *harness.Cluster) {
 // startReference starts kube-apiserver beside an etcd. Every namespace exists in it.
 func startReference(t *testing.T, c *harness.Cluster) *apiServer {
 	t.Helper()
-	dir, address, etcdAddress := t.TempDir(), c.FreeAddress(), c.FreeAddress()
+	dir, etcdAddress := t.TempDir(), c.FreeAddress()
 	etcdPort, err := net.ResolveTCPAddr("tcp", etcdAddress)
 	must(t, err)
 	binary, err := filepath.Abs("../../.tools/bin/etcd") // from ci/tools etcd; Debian's is too old for sendInitialEvents
@@ -59,7 +60,13 @@ func startReference(t *testing.T, c *harness.Cluster) *apiServer {
 	etcd, err := storeserver.Start(t.Context(), storeserver.Options{Kind: storeserver.Etcd, Binary: binary, Dir: filepath.Join(dir, "etcd"), Port: etcdPort.Port, Args: []string{"--unsafe-no-fsync"}})
 	must(t, err)
 	t.Cleanup(etcd.Kill)
-	s := &apiServer{url: "https://" + address, ca: filepath.Join(dir, "ca.pem"), token: rand.Text()}
+	return startKubeAPIServer(t, c, etcdAddress)
+}
+
+func startKubeAPIServer(t *testing.T, c *harness.Cluster, etcdAddress string) *apiServer {
+	t.Helper()
+	dir, address := t.TempDir(), c.FreeAddress()
+	s := &apiServer{url: "https://" + address, ca: filepath.Join(dir, "ca.pem"), token: rand.Text(), etcd: etcdAddress}
 	cert, key, tokens := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "tokens.csv")
 	pair, err := c.Authority.IssueNode("reference", "127.0.0.1")
 	must(t, err)
