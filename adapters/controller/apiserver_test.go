@@ -169,6 +169,7 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 		response.Body = l.watch(r.Context(), from-1, selected)
 		return response, nil
 	case kind == "Secret" && l.refusal.Load() != 0:
+		w.Header().Set("Retry-After", "30")
 		w.WriteHeader(int(l.refusal.Load()))
 	default:
 		time.Sleep(time.Duration(l.slow.Load()))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net/http"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -91,7 +92,7 @@ func (i *informer) await(ctx context.Context, s snapshot, log logr.Logger) error
 func (i *informer) list(ctx context.Context) (snapshot, error) {
 	s := snapshot{versions: map[cache.ObjectName]string{}}
 	for o := (metav1.ListOptions{Limit: pageSize}); ; {
-		page, err := i.lister.ListWithContext(ctx, o)
+		page, err := i.lister.ListWithContext(context.WithValue(ctx, singleAttempt{}, true), o)
 		if err != nil {
 			return s, err
 		}
@@ -101,6 +102,21 @@ func (i *informer) list(ctx context.Context) (snapshot, error) {
 		}
 	}
 }
+
+// singleAttempt is a transport, and the key that marks a context for it. It removes Retry-After from the answers to marked requests.
+// client-go would otherwise repeat a refused list for minutes, which looks like a slow one.
+type singleAttempt struct{ next http.RoundTripper }
+
+func (t singleAttempt) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if err == nil && r.Context().Value(singleAttempt{}) != nil {
+		response.Header.Del("Retry-After")
+	}
+	return response, err
+}
+
+// WrappedRoundTripper lets client-go find the TLS configuration and close idle connections.
+func (t singleAttempt) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // add records a page, and returns the token for the next one.
 func (s *snapshot) add(page runtime.Object) (next string, _ error) {

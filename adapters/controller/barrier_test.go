@@ -131,7 +131,7 @@ func TestABrokenKindDelaysATakeoverBySecondsAndIsLogged(t *testing.T) {
 		"gone":              {breakIn: refuse(http.StatusNotFound)},
 		"forbidden":         {breakIn: refuse(http.StatusForbidden)},
 		"failing":           {breakIn: refuse(http.StatusInternalServerError)},
-		"unavailable":       {breakIn: refuse(http.StatusServiceUnavailable)},
+		"initializing":      {breakIn: refuse(http.StatusTooManyRequests)},
 		"unordered":         {breakIn: func(b *replica) { b.opaque.Store(true); b.lag.Store(int64(time.Hour)) }},
 		"without a version": {func(*replica) {}, func(o any) (any, error) { o.(kube.Object).SetResourceVersion(""); return o, nil }},
 	} {

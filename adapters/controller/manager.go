@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,7 +67,7 @@ func NewManager(config *rest.Config, options manager.Options, o Options) (manage
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
-	if o.Name == "" && !options.LeaderElection {
+	if config == nil || o.Name == "" && !options.LeaderElection { // it refuses a nil config
 		return manager.New(config, options)
 	}
 	m := newReplica(options, o)
@@ -108,6 +109,8 @@ func (m *replica) open(config *rest.Config) (err error) {
 	options.LeaderElectionID = cmp.Or(options.LeaderElectionID, m.options.Name) // it labels the gauge
 	options.Controller.EnableWarmup = cmp.Or(options.Controller.EnableWarmup, new(true))
 	options.Cache.NewInformer = m.informers.track(options.Cache.NewInformer)
+	config = rest.CopyConfig(config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return singleAttempt{next} })
 	if m.Manager, err = manager.New(config, options); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -61,6 +62,9 @@ func (s *operatorSettings) run() error {
 		Cache: cache.Options{DefaultNamespaces: map[string]cache.Config{s.Namespace: {}}}, Metrics: metrics.Options{BindAddress: s.Metrics},
 		LeaderElection: s.Elects, LeaderElectionID: "numbers", LeaderElectionNamespace: s.Namespace,
 		LeaseDuration: &s.LeaseDuration, RenewDeadline: new(s.LeaseDuration * 2 / 3), RetryPeriod: new(time.Second),
+	}
+	if s.ReadsGadgets { // the API server answers a failing list that has a selector with 429, which client-go repeats for minutes
+		options.Cache.DefaultFieldSelector = fields.OneTermNotEqualSelector("metadata.name", "none")
 	}
 	if s.LeaseAPI != "" {
 		options.LeaderElectionConfig = &rest.Config{Host: s.LeaseAPI}
