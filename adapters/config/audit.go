@@ -25,7 +25,7 @@ type Audit struct {
 
 func (a Audit) judge(j judge) {
 	j.refuseIf(a.MaxAge != Off && time.Duration(a.MaxAge) < time.Second, "maxAge",
-		"%v is too short; use at least 1s, such as 2160h for 90 days, or off", time.Duration(a.MaxAge))
+		"%v is too short; use at least 1s, such as 90d, or off", time.Duration(a.MaxAge))
 }
 
 // Size is a number of bytes. It is written as an integer with an optional unit, such as 512MiB.

@@ -13,7 +13,7 @@ func TestAuditRetention(t *testing.T) {
 		redis:                                    {64 << 20, Off},
 		redis + "    audit: {maxSize: 384MiB}\n": {384 << 20, Off},
 		"    registry: {store: postgres, postgres: {url: postgres://h/d}}\n": {384 << 20, Off},
-		"    audit: {maxSize: 2 GiB, maxAge: 2160h}\n":                       {2 << 30, Interval(2160 * time.Hour)},
+		"    audit: {maxSize: 2 GiB, maxAge: 90d}\n":                         {2 << 30, Interval(2160 * time.Hour)},
 		"    audit: {maxSize: 1048577, maxAge: off}\n":                       {1<<20 + 1, Off},
 	} {
 		if c, problems := load(least + text); problems != "" || c.Audit != want {
@@ -28,7 +28,7 @@ func TestAuditRetention(t *testing.T) {
 		"maxSize: -1":          "is not a valid size",
 		"maxSize: 16777217TiB": "is not a valid size", // it would wrap to 1TiB
 		"maxAge: 0s":           "audit.maxAge: 0s is too short; use at least 1s",
-		"maxAge: 90d":          "is neither a duration nor off",
+		"maxAge: 3mo":          "is neither a duration nor off",
 	} {
 		if _, problems := load(least + "    audit: {" + text + "}\n"); !strings.Contains(problems, want) {
 			t.Errorf("%s: got %q, want %q", text, problems, want)

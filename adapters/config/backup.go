@@ -17,7 +17,7 @@ const (
 
 // Backup configures the backups that the cluster takes of itself. Setting Directory or S3 turns them on.
 type Backup struct {
-	Interval  time.Duration `yaml:"interval" in:"1s to 168h"` // after [Load] or [Config.Complete], 0 means that backups are off
+	Interval  time.Duration `yaml:"interval" in:"1s to 7d"` // after [Load] or [Config.Complete], 0 means that backups are off
 	Keep      int           `yaml:"keep" in:"1 to 1000"`
 	Directory string        `yaml:"directory" file:"yes"` // shared by all nodes
 	S3        S3            `yaml:"s3"`

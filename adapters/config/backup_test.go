@@ -14,7 +14,7 @@ func TestBackupDefaults(t *testing.T) {
 	for text, want := range map[string]Backup{
 		"":                                  {Keep: 72},
 		"    backup: {directory: /mnt/b}\n": {Interval: time.Hour, Keep: 72, Directory: "/mnt/b"},
-		"    backup: {" + backupBucket + ", prefix: /a/}, interval: 24h, keep: 7}\n": {
+		"    backup: {" + backupBucket + ", prefix: /a/}, interval: 1d, keep: 7}\n": {
 			Interval: 24 * time.Hour, Keep: 7, S3: S3{Endpoint: "https://s3.example", Bucket: "saved", Prefix: "/a/"},
 		},
 	} {
@@ -35,6 +35,8 @@ func TestBackupRefusals(t *testing.T) {
 		"keep: 3":                                      "backup: names no place",
 		"directory: /b, interval: 0s":                  "backup.interval: 0s is out of range",
 		"directory: /b, interval: 1500ms":              "use whole seconds",
+		"directory: /b, interval: 1w":                  "",
+		"directory: /b, interval: 8d":                  "is out of range; use 1s to 7d",
 		"directory: /b, keep: 0":                       "backup.keep: 0 is out of range",
 		"directory: /b, keep: 1001":                    "backup.keep: 1001 is out of range",
 		`directory: "s3://saved"`:                      "backup.directory: is a URL",

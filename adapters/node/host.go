@@ -30,6 +30,9 @@ func (n *Node) hostOptions(boot log.Boot) host.Options {
 	if n.store != nil {
 		o.Core.Store, o.Store, o.OnStoreCall = true, n.store, n.metrics.StoreCall
 	}
+	if n.checksBootstrap() {
+		o.Core.BootstrapHold = uncheckedHold
+	}
 	o.Core.Join = c.Join
 	o.Core.VoterNames = map[core.NodeID]string{}
 	for _, p := range c.Peers {

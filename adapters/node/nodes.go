@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/monitor/health"
 )
 
 // followNodes lets the connections to other nodes follow the registry's table of them.
@@ -58,10 +59,8 @@ type unreadiness struct {
 // warning, because every change of the registrar causes it briefly. It becomes an error after maxElectionWindow.
 func (n *Node) tellNotReady(told *unreadiness) {
 	now := unreadiness{since: told.since}
-	var awaitsRaise bool
-	n.host.View(func(_ *registry.Registry, s replica.Status) {
-		now.why, awaitsRaise = s.NotReadyReason, s.NotReadyCode == log.AwaitsRaise
-	})
+	var code log.DoubtCode
+	n.host.View(func(_ *registry.Registry, s replica.Status) { now.why, code = s.NotReadyReason, s.NotReadyCode })
 	if told.why == "" {
 		now.since = time.Now()
 	}
@@ -72,9 +71,11 @@ func (n *Node) tellNotReady(told *unreadiness) {
 	case now.why == "":
 		n.logger.Info("ready")
 		n.wasReady = true
+	case code == log.BootstrapHeld && now.why != uncheckedHold:
+		n.logger.Error(message, "why", now.why, "todo", health.BootstrapSteps(n.config.Registry.Store))
 	case now.lasting:
 		n.logger.Error(message, "why", now.why, "todo", todo)
-	case n.wasReady, awaitsRaise:
+	case n.wasReady, code == log.AwaitsRaise:
 		n.logger.Warn(message, "why", now.why, "todo", todo)
 	default:
 		n.logger.Info("not ready", "why", now.why)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/system/disk"
@@ -187,7 +188,27 @@ func move(from, to string) error {
 	return syncDirectory(filepath.Dir(to))
 }
 
-// Install makes the log in the directory staged the log of dir, which must have none, and the
+// HoldsData is like [Exists], but reports false for the intact, empty raft log of a node that has only waited for its cluster to
+// be bootstrapped, or to be added to it. Such a log has no entry and no vote.
+func HoldsData(dir string) (bool, error) {
+	if there, err := Exists(dir); err != nil || !there {
+		return false, err
+	}
+	return !isBlank(dir), nil
+}
+
+func isBlank(dir string) bool {
+	o := Options{Dir: dir}
+	s, _, err := readState(o.folder())
+	if err != nil {
+		return false
+	}
+	o.ClusterID, o.NodeID = s.ClusterId, core.NodeID(s.Node)
+	f, err := readFolder(o)
+	return err == nil && f.boot.Damage == nil && f.boot.Snapshot == nil && len(f.boot.Entries) == 0 && f.boot.Founding() != log.FoundingOver
+}
+
+// Install makes the log in the directory staged the log of dir, which must hold no data (see [HoldsData]), and the
 // jump that was asked for there (AskJump) its first. Both must be on one file system; nobody may
 // use staged.
 func Install(dir, staged string) error {
@@ -196,8 +217,15 @@ func Install(dir, staged string) error {
 		return err
 	}
 	defer lock.file.Close()
-	if there, err := hasLog(dir); err != nil || there {
-		return cmp.Or(err, refuse(dir, "use an empty directory, or move the existing log away", "this data directory holds a log already"))
+	switch there, err := hasLog(dir); {
+	case err != nil:
+		return err
+	case there && !isBlank(dir):
+		return refuse(dir, "use an empty directory, or move the existing log away", "this data directory holds a log already")
+	case there: // in one step, so that a crash leaves no part of it
+		if err := move(filepath.Join(dir, folderName), filepath.Join(staged, newName)); err != nil {
+			return err
+		}
 	}
 	if err := writeVerdict(dir, log.Verdict{}); err != nil { // it was about an earlier log
 		return unusable(dir, err)

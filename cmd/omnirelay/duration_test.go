@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration/durationtest"
+	"github.com/omnirelay/leadership/cmd/internal/durationtest"
 )
 
 func TestEveryDurationFlagTakesDays(t *testing.T) { durationtest.TakeDays(t, newCommand()) }

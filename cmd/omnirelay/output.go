@@ -91,7 +91,7 @@ var styles = map[string]terminal.Style{
 	"healthy": terminal.Green, "alive": terminal.Green, "voter": terminal.Green, "yes": terminal.Green, "sends": terminal.Green,
 	"met":   terminal.Green,
 	"stale": terminal.Yellow, "suspect": terminal.Yellow, "learner": terminal.Yellow, "leaving": terminal.Yellow,
-	"no answer": terminal.Red, "dead": terminal.Red, "no": terminal.Red, "nobody": terminal.Red, "unwritable": terminal.Red,
+	"no answer": terminal.Red, "dead": terminal.Red, "no": terminal.Red, "nobody": terminal.Red, "unwritable": terminal.Red, "empty": terminal.Red,
 	"left": terminal.Faint, "unknown": terminal.Faint,
 	"ELECTED": terminal.Green, "EXPIRED": terminal.Yellow, "LOST": terminal.Yellow, "STEPPED_DOWN": terminal.Yellow, "SPLIT_BRAIN": terminal.Red,
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/cmd/internal/duration"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/text/duration"
 )
 
 // jobFlags are the flags of `omnirelay run` that make its command a job or a lock.

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/internal/text/duration"
 	"github.com/omnirelay/leadership/internal/text/lazy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/internal/text/duration"
 )
 
 // bound is a limit on a percentile of the samples, like failover.p99<3s or deposed.max<1.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
 	"github.com/omnirelay/leadership/cmd/internal/manpages"
 	"github.com/omnirelay/leadership/cmd/internal/repeated"
 	"github.com/omnirelay/leadership/cmd/internal/switches"
@@ -108,7 +108,7 @@ func newCommand() *cobra.Command {
 		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Name(), root.Version) },
 	})
 	root.SetUsageTemplate(root.UsageTemplate() + exitCodesHelp)
-	duration.ExtendFlags(root)
+	commandline.ExtendDurationFlags(root)
 	repeated.Warn(root)
 	switches.Plain(root)
 	return root

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
+	"github.com/omnirelay/leadership/internal/text/duration"
 )
 
 // traceFlags select lines of a history. Each of them implies --trace.

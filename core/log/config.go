@@ -25,6 +25,9 @@ type Config struct {
 	// CountFromOne makes a new cluster issue the fencing tokens 1, 2, 3 and so on, for tests and demonstrations. Otherwise it
 	// starts from the wall clock, above the tokens of any cluster that it replaces. Existing clusters and direct mode ignore it.
 	CountFromOne bool
+	// BootstrapHold, unless it is empty, says why this replica must not agree to bootstrap a cluster. A bootstrap needs every
+	// voter. The hold has no effect on a log that exists, and [Input.BootstrapHold] changes it.
+	BootstrapHold string
 	// Join says that this replica starts empty and is added to a log that others keep;
 	// Voters are ignored then. It counts only while its own log is empty.
 	Join bool

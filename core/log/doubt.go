@@ -14,6 +14,7 @@ const (
 	NoRegistrar        DoubtCode = "no-registrar"
 	LogDamaged         DoubtCode = "log-damaged"          // see [Damage]
 	AwaitsRaise        DoubtCode = "awaits-raise"         // the registry's protocol is older than this release serves
+	BootstrapHeld      DoubtCode = "bootstrap-held"       // no log exists, and [Config.BootstrapHold] prevents a new one
 	StoreFails         DoubtCode = "store-fails"          // the external store does not answer, or is being read again
 	StoreRefusesWrites DoubtCode = "store-refuses-writes" // it may still answer reads
 	StoreUntrusted     DoubtCode = "store-untrusted"      // it answers, but its log is missing, closed, or may have lost writes

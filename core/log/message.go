@@ -24,6 +24,8 @@ type Input struct {
 	HandOver    bool             // give the log to another replica, before a shutdown
 	Replan      bool             // the [Planner] has news
 	Repair      uint64           // the external store is damaged, and needs a snapshot with this index; see [store.Damage]
+
+	BootstrapHold *string // replaces [Config.BootstrapHold]
 }
 
 // MemberInput is a message that came over a member's connection.

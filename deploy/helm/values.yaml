@@ -41,7 +41,7 @@ serviceMesh: false
 
 # Further settings under mesh.leadership, for all nodes; see docs/reference/configuration.md. They override the chart's own, and a
 # change restarts the pods one at a time. A change under access, or to a reloadable limit, restarts no pod. Put text such as "00" or "yes" in
-# quotes, because Helm would read it as a number or a boolean.
+# quotes, because Helm would read it as a number or a boolean. To remove all of them in an upgrade, set this to false.
 settings: null
 # Settings for single pods, by pod name. A change restarts no pod, so most settings apply only when you restart that pod.
 pods: {}
@@ -125,6 +125,7 @@ tlsSecret: ""
 # To have cert-manager issue and renew the certificates of nodes and members, set one of these fields:
 #   caSecret: a TLS secret that holds a CA. The chart creates an Issuer for it.
 #   issuerRef: an existing issuer, such as {kind: ClusterIssuer, name: company-ca}. It must fill in ca.crt and allow URI names.
+# To stop using cert-manager in an upgrade, set this to false.
 certManager: null
 
 # Adds a sidecar that reports a crash of leaderd, so that the scopes that the node itself leads move at once; see

@@ -24,6 +24,14 @@ leaseDuration: 3
 leaseDuration: 50ms
 leaseDuration: "00:00:03"
 leaseDuration: 30s
+leaseDuration: 1d
+leaseDuration: 1s500000us
+leaseDuration: -1s
+audit: {maxAge: 90d}
+backup: {directory: /b, interval: 1d}
+backup: {directory: /b, interval: 0.5w3d12h}
+backup: {directory: /b, interval: 1w1s}
+backup: {directory: /b, interval: 1mo}
 {leaseDuration: 30s, maxElectionWindow: 1m}
 {rebalanceInterval: "off", snapshotEntries: 10000000, audit: {maxSize: 1GiB}, scopes: [a, {id: b, labels: {c: ""}}]}
 limits: {sessionsPerMember: 10000}

@@ -57,6 +57,20 @@ func testForgottenValues(t *testing.T, api *kubeAPI) {
 	d.run(upgrade + "--values values.yaml\n" + upgrade + "--reset-then-reuse-values --set backup.enabled=false,settings.audit=null")
 	d.run("kubectl get configmap leaderd -o 'jsonpath={.data}' > data; if grep -e backup -e maxAge data; then exit 1; fi")
 
+	// The advised flags also work on reused values, with which Helm would merge an empty map.
+	for value, trace := range map[string]string{"settings.audit.maxAge=1h": "maxAge", "certManager.caSecret=ca": "reused-0-ca.pem"} {
+		const reuse = "helm upgrade reused deploy/helm --reset-then-reuse-values "
+		has := "kubectl get configmap reused -o 'jsonpath={.data}' > data; grep -c " + trace + " data || true"
+		d.run("helm upgrade --install reused deploy/helm --reset-then-reuse-values --set image=a,mode=stopped," + value)
+		_, err := d.try(reuse + "--set " + regexp.MustCompile(`^\w+`).FindString(value) + "=null")
+		if err == nil || d.run(has) == "0" {
+			t.Fatalf("%s has no effect, or can be left out", value)
+		}
+		if d.run(reuse + regexp.MustCompile(`--set-json \S+`).FindString(err.Error())); d.run(has) != "0" {
+			t.Errorf("%s has outlasted the advice in: %v", value, err)
+		}
+	}
+
 	d.unpackRelease("1.0")
 	for release, value := range map[string]string{"job": "certificates.enabled=true", "issuer": "certManager.caSecret=ca"} {
 		d.run("helm install " + release + " former/deploy/helm --set image=a," + value)

@@ -70,7 +70,7 @@ type ReadStatusResponse struct {
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Explains to people why this response may be out of date. Empty if the node is ready.
 	Stale string `protobuf:"bytes,3,opt,name=stale,proto3" json:"stale,omitempty"`
-	// The same reason for programs: no-registrar, log-damaged, awaits-raise, store-fails, store-refuses-writes,
+	// The same reason for programs: no-registrar, log-damaged, awaits-raise, bootstrap-held, store-fails, store-refuses-writes,
 	// store-untrusted or other. Later releases may add codes. Empty if the node is ready, and from nodes before release 1.2.
 	StaleCode string `protobuf:"bytes,74,opt,name=stale_code,json=staleCode,proto3" json:"stale_code,omitempty"`
 	// The revision of the node's copy of the registry.

@@ -30,6 +30,9 @@ type Options struct {
 	OpenStore  func(context.Context, *config.Config, *slog.Logger) (Store, error)
 	Backup     func(context.Context) error
 
+	// BootstrapCheck is the function of node.WithBootstrapCheck. It may be nil.
+	BootstrapCheck func(context.Context) error
+
 	// Witness is the process's private witness. If it is nil, the node looks for a shared one.
 	Witness *witness.Private
 

@@ -57,7 +57,7 @@ func (l *Log) due(kind int) (at core.Time, wanted bool) {
 	case callCheckpoint:
 		return now, l.holding && l.env.TermOpen && l.checkpointDue()
 	case callAttest:
-		return now, l.needsAttestation() && l.mayAttest() && l.attested[l.env.Config.ID] != l.round()
+		return now, l.needsAttestation() && l.mayAttest() && !l.bootstrapHeld() && l.attested[l.env.Config.ID] != l.round()
 	case callClose:
 		return now, l.closing && l.lostAt != nil && l.lostAt.Closed == ""
 	}

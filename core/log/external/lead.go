@@ -84,6 +84,9 @@ func (l *Log) onOtherServer() bool { return l.lead != nil && l.lead.Identity != 
 // on a server that the log was not accepted on, and before a log begins in an empty store.
 func (l *Log) needsAttestation() bool { return l.onOtherServer() || (l.lead == nil && l.read) }
 
+// bootstrapHeld reports whether the store is empty, and this replica must neither begin a log there nor let another do so.
+func (l *Log) bootstrapHeld() bool { return l.lead == nil && l.env.Config.BootstrapHold != "" }
+
 // mayAttest reports whether this replica has read and applied the whole log, and found its
 // mark in it.
 func (l *Log) mayAttest() bool {

@@ -354,6 +354,8 @@ func (l *Log) lostMark() bool {
 // findTrouble decides whether anything keeps the log from being used.
 func (l *Log) findTrouble() {
 	switch {
+	case l.bootstrapHeld():
+		l.trouble = log.BootstrapHeld.Because(l.env.Config.BootstrapHold)
 	case l.lead == nil && !l.everyoneAttested():
 		l.trouble = log.StoreUntrusted.Because(fmt.Sprintf("the store is empty; waiting for %s to confirm that it knows of no older log", l.unattested()))
 	case l.lead == nil:

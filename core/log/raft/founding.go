@@ -42,6 +42,7 @@ var ErrLostLog = errors.New("this node has lost its log")
 type founding struct {
 	stage   log.FoundingStage
 	marking bool // the mark is being made durable
+	held    bool // only [log.Config.BootstrapHold] prevents the mark
 	life    uint64
 	others  map[core.NodeID]log.FoundingStage // what the other voters' disks hold; 0: unknown
 	askAt   core.Time
@@ -136,7 +137,8 @@ func (l *Log) tickFounding() {
 	// A cluster of one may have grown since this configuration was written. So a sole voter
 	// first listens, as long as a follower does.
 	case len(f.others) > 0 || now >= l.timer.CampaignAt:
-		f.marking = true
+		f.held = l.env.Config.BootstrapHold != ""
+		f.marking = !f.held
 	}
 	if now < f.askAt {
 		return
@@ -174,16 +176,20 @@ func (l *Log) sendFounding(to core.NodeID, m log.Founding) {
 	l.outbox = append(l.outbox, log.Message{From: l.env.Config.ID, To: to, Founding: &m})
 }
 
-// notFounded says which nodes the founding waits for.
-func (l *Log) notFounded() string {
+// notFounded says what the founding waits for. It names a hold only after all voters have answered, because until then one of
+// them may still have the log.
+func (l *Log) notFounded() log.Doubt {
+	if l.founding.held {
+		return log.BootstrapHeld.Because(l.env.Config.BootstrapHold)
+	}
 	var names []string
 	for _, v := range l.awaited() {
 		names = append(names, l.env.Config.VoterName(v))
 	}
 	if len(names) == 0 {
-		return "the cluster is being bootstrapped"
+		return log.OtherDoubt.Because("the cluster is being bootstrapped")
 	}
-	return fmt.Sprintf("the cluster is bootstrapped once every node under peers has confirmed that it has no older log; waiting for %s", strings.Join(names, ", "))
+	return log.OtherDoubt.Because("the cluster is bootstrapped once every node under peers has confirmed that it has no older log; waiting for " + strings.Join(names, ", "))
 }
 
 // admits reports whether raft may see a message. Any raft message proves that its sender has

@@ -1,16 +1,17 @@
 {{/*
 helm upgrade forgets the release's values when it gets --set or --values, and no flag to reuse them. That must not end anything whose
 loss may show only weeks later. These are such values, each with the JSON that turns it off. Their defaults must be null, because that is
-how the chart tells a value that was left out from one that was turned off.
+how the chart tells a value that was left out from one that was turned off. A map is turned off with false, because Helm merges {} with
+the values that it reuses.
 */}}
 {{- define "leaderd.guardedValues" -}}
 backup.enabled: "false"
 certificates.enabled: "false"
-certManager: "{}"
+certManager: "false"
 members: "[]"
 prometheusRule.enabled: "false"
 serviceMonitor.enabled: "false"
-settings: "{}"
+settings: "false"
 sharded: '""'
 spread: "false"
 witness: "false"

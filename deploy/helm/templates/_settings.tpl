@@ -36,9 +36,14 @@ settings.json, and TestTheChartAndTheNodeRefuseTheSameSettings compares them wit
 {{/* The seconds of a duration, or nothing if it is invalid. */}}
 {{- define "leaderd.seconds" -}}
 {{- $text := regexReplaceAll `^(\d{1,4}):([0-5]\d):([0-5]\d(\.\d{1,9})?)$` (toString .) "${1}h${2}m${3}s" }}
-{{- if regexMatch `^[-+]?(0|((\d+\.?\d*|\.\d+)(ns|[uµμ]s|ms|s|m|h))+)$` $text }}
-  {{- $zero := toDate "2006" "2000" }}
-  {{- ((dateModify $text $zero).Sub $zero).Seconds }}
+{{- if regexMatch `^[-+]?(0|((\d+\.?\d*|\.\d+)(ns|[uµμ]s|ms|s|m|h|d|w))+)$` $text }}
+  {{- $units := dict "ns" 1e-9 "ms" 1e-3 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800 }}
+  {{- $seconds := 0 }}
+  {{- range regexFindAll `[\d.]+[^\d.]+` $text -1 }}
+    {{- $number := regexFind `[\d.]+` . }}
+    {{- $seconds = addf $seconds (mulf $number (get $units (trimPrefix $number .) | default 1e-6)) }}
+  {{- end }}
+  {{- mulf $seconds (ternary -1 1 (hasPrefix "-" $text)) }}
 {{- end }}
 {{- end }}
 
@@ -86,7 +91,7 @@ settings.json, and TestTheChartAndTheNodeRefuseTheSameSettings compares them wit
 {{- else if and (eq $type "integer") (not (regexMatch `^[-+]?\d+$` .text)) }}
   {{- fail (printf "%s: %q is not an integer; use decimal digits" .path .text) }}
 {{- else if and (or (eq $type "duration") (and (eq $type "interval") (ne .text "off"))) (not (include "leaderd.seconds" .text)) }}
-  {{- fail (printf "%s: %q is not a valid duration; use a unit, such as 1500ms or 2s" .path .text) }}
+  {{- fail (printf "%s: %q is not a valid duration; use a unit, such as 1500ms, 2s or 1d" .path .text) }}
 {{- else if and (eq $type "size") (not (regexMatch `^\d{1,18} ?(B|[KMGT]iB)?$` .text)) }}
   {{- fail (printf "%s: %q is not a valid size; use a whole number with KiB, MiB, GiB or TiB, such as 512MiB" .path .text) }}
 {{- else if .rule.in }}

@@ -115,6 +115,26 @@ func storeTroubles(views []View) (all []Trouble) {
 	return all
 }
 
+// bootstrapTroubles lists why nodes refuse to bootstrap a cluster, once for each distinct reason.
+func bootstrapTroubles(views []View) (all []Trouble) {
+	held := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.doubt() != log.BootstrapHeld })
+	for _, group := range groupBy(held, func(v View) string { return v.Status.GetStale() }) {
+		status, nodes := group[0].Status, each(group, func(v View) string { return v.Name })
+		all = append(all, NoRegistrar.trouble("on "+list(nodes)+", "+status.GetStale(), BootstrapSteps(status.GetStore()), nodes...))
+	}
+	return all
+}
+
+// BootstrapSteps tells an operator how to start a cluster whose nodes report [log.BootstrapHeld].
+func BootstrapSteps(store string) string {
+	where := "once"
+	if store == "raft" {
+		where = "for every node"
+	}
+	return "to restore a backup, stop the nodes, choose from `leaderd restore --config FILE --list`, run `leaderd restore --config FILE --name NAME` " + where +
+		", and start them; to start empty instead, pass --empty in place of --name NAME; for systemd and Helm, see docs/operate/backup.md#restoring"
+}
+
 // list joins names as in "a, b and c".
 func list(names []string) string {
 	if len(names) < 2 {

@@ -93,6 +93,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.add(*t)
 	}
 	v.add(storeTroubles(views)...)
+	v.add(bootstrapTroubles(views)...)
 	v.judgeLoad(views)
 	all := slices.Clone(views)
 	for _, n := range best.GetNodes() {
@@ -191,6 +192,8 @@ func (v *Verdict) judgeAnswer(view View, explained bool) (state string) {
 		return "damaged"
 	case view.doubt() == log.AwaitsRaise:
 		v.addf(NodeNotReady, view.Name, "see docs/operate/upgrades.md", "%s does not serve yet: %s", view.Name, view.Status.GetStale())
+	case view.doubt() == log.BootstrapHeld:
+		return "empty"
 	case !view.doubt().BlamesStore() && (!explained || view.doubt() != log.NoRegistrar):
 		v.addf(NodeNotReady, view.Name, "check its log and its connections to the other nodes", "%s may be stale: %s", view.Name, view.Status.GetStale())
 	}

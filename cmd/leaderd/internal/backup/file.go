@@ -50,6 +50,7 @@ type File struct {
 	term     uint64 // see termField; 0: unknown
 	Registry *registry.Registry
 	staged   bool   // see [Stage]
+	from     string // see [RestoreRenamed]; empty: the backup must be of the configured cluster
 	cluster  string // replaces the cluster id of the backup; empty: it stays
 }
 

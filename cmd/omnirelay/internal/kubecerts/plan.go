@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
 	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/text/duration"
 	"github.com/omnirelay/leadership/internal/text/inputfile"
 	"github.com/omnirelay/leadership/internal/text/strict"
 )

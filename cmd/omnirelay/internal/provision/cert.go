@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/cmd/internal/duration"
 	"github.com/omnirelay/leadership/internal/auth/access"
 	"github.com/omnirelay/leadership/internal/network/transport"
+	"github.com/omnirelay/leadership/internal/text/duration"
 	"github.com/omnirelay/leadership/internal/text/inputfile"
 	"github.com/omnirelay/leadership/internal/text/shellword"
 )
