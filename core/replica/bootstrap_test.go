@@ -127,3 +127,70 @@ func TestANewClusterOverAStorePublishesItsRecordsAndRestarts(t *testing.T) {
 	}
 	b.same()
 }
+
+const heldFor = "the place holds backups"
+
+func (n *benchNode) reportsHold() bool {
+	s := n.replica.Status()
+	return s.NotReadyCode == log.BootstrapHeld && s.NotReadyReason == heldFor
+}
+
+func TestOneNodesHoldPreventsTheBootstrap(t *testing.T) {
+	onEveryLog(t, func(t *testing.T, onLog func(*log.Config)) {
+		for _, size := range []int{1, 3} {
+			b := newBench(t, size, func(c *log.Config) {
+				if onLog(c); c.ID == 1 {
+					c.BootstrapHold = heldFor
+				}
+			})
+			held, m := b.nodes[1], b.campaignFromTheStart(t)
+			b.run(10 * time.Second)
+			for _, n := range b.others(nil) {
+				if s := n.replica.Status(); s.Committed > 1 || s.Registrar != 0 || n.reportsHold() != (n == held) {
+					t.Fatalf("node %d of %d has the status %+v", n.id, size, s)
+				}
+			}
+			held.inbox = append(held.inbox, log.Input{BootstrapHold: new("")})
+			held.ask(coretest.Declare("again", "s"))
+			b.firstFence(m)
+		}
+	})
+}
+
+func TestAHoldDoesNotAffectAnExistingCluster(t *testing.T) {
+	onEveryLog(t, func(t *testing.T, onLog func(*log.Config)) {
+		b := newBench(t, 3, onLog)
+		b.firstFence(b.campaignFromTheStart(t))
+		for _, n := range b.others(nil) {
+			n.cfg.BootstrapHold = heldFor
+		}
+		if b.nodes[1].cfg.Store { // a new node needs no data
+			b.nodes[1].log = &benchLog{}
+		}
+		b.startAll()
+		for _, n := range b.others(nil) {
+			b.until(10*time.Second, "readiness", func() bool {
+				if n.reportsHold() {
+					t.Fatalf("node %d reports the hold", n.id)
+				}
+				return n.replica.Status().Ready
+			})
+		}
+	})
+}
+
+// The advice to restore would be wrong while a stopped node still has the log.
+func TestAHoldIsNotReportedBeforeEveryVoterHasAnswered(t *testing.T) {
+	b := newBench(t, 3, nil)
+	b.run(2 * time.Second)
+	for _, n := range b.others(nil) {
+		n.down, n.cfg.BootstrapHold = true, heldFor
+	}
+	one := b.wipe(1)
+	b.wipe(2)
+	if b.run(10 * time.Second); one.reportsHold() {
+		t.Error("the hold is reported, although node 3 has not answered")
+	}
+	b.start(3)
+	b.halts(one)
+}

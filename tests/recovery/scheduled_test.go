@@ -94,7 +94,7 @@ func startNodes(c *harness.Cluster) harness.Leaders {
 	return c.AwaitSettled(harness.StartWithin)
 }
 
-// A cluster loses every data directory, and runs empty for more backups than it keeps. Its predecessor's backups remain,
+// A cluster loses every data directory, and is started empty for more backups than it keeps. Its predecessor's backups remain,
 // and one of them brings the data back.
 func TestScheduledBackupsOutliveARebuiltCluster(t *testing.T) {
 	for name, place := range map[string]func(*testing.T) string{
@@ -116,12 +116,13 @@ func TestScheduledBackupsOutliveARebuiltCluster(t *testing.T) {
 			full := awaitBackups(t, config, 3, func(b listedBackup) bool { return b.jobs == "1" })
 			grown(t, fences, c.AwaitSettled(harness.StartWithin))
 
-			loseAllData(t, c)
+			configs := loseAllData(t, c)
 			before := listBackups(t, config)
+			leaderd(t, append([]string{"restore", "--empty"}, each("--config", configs)...)...)
 			grown(t, fences, startNodes(c))
 			first := awaitBackups(t, config, 1, func(b listedBackup) bool { return !slices.Contains(before, b) && b.jobs == "0" })
 			awaitBackups(t, config, 4, func(b listedBackup) bool { return b.series == first.series })
-			configs := loseAllData(t, c)
+			loseAllData(t, c)
 			after := listBackups(t, config)
 			if slices.Contains(after, first) || slices.ContainsFunc(before, func(b listedBackup) bool { return !slices.Contains(after, b) }) {
 				t.Fatalf("the rebuilt cluster must prune only its own backups; it found %v, and left %v", before, after)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +24,9 @@ const (
 	ruleBackupTaken rule = "faults of nodes cost no period its backup"
 	ruleBackupOnce  rule = "a period without a fault gets one backup and no trouble"
 	ruleBackupAlone rule = "backups have at most one trouble, and never that of a job or scope"
+
+	ruleNeverEmpty rule = "nodes without data start no cluster beside its backups, and status says what to do"
+	rulePlaceFree  rule = "a restart does not depend on the place of the backups"
 )
 
 const withBackups feature = "backups" // the nodes back the cluster up
@@ -46,6 +50,8 @@ type backupLog struct {
 	stored     []span
 	obstructed []span // the place failed for all nodes, or a cordon was in the way
 	verdicts   []*health.Verdict
+	lost       bool   // all data directories are
+	unmounted  string // the node that sees an empty place after that
 }
 
 func configureBackups(c *config.Config) {
@@ -67,6 +73,21 @@ func (g *backupLog) take(ctx context.Context, node string) (err error) {
 	return err
 }
 
+// check is what a node asks before it bootstraps a cluster.
+func (g *backupLog) check(node string) (err error) {
+	g.with(func() {
+		switch {
+		case len(g.stored) > 0 && !g.lost:
+			g.breach(rulePlaceFree, "backup", "%s has its data, and lists the place", node)
+		case slices.Contains(g.broken, node):
+			err = errors.New("the bucket is gone")
+		case len(g.stored) > 0 && node != g.unmounted:
+			err = errors.New("the bucket holds backups")
+		}
+	})
+	return err
+}
+
 // breakPlace makes the backups of some nodes fail for a time.
 func (g *backupLog) breakPlace(d time.Duration, nodes ...string) {
 	g.with(func() { g.broken = nodes })
@@ -77,7 +98,7 @@ func (g *backupLog) breakPlace(d time.Duration, nodes ...string) {
 // backupOptions have slow heartbeats, which would otherwise take most of the CPU time.
 func (w *world) backupOptions() testcluster.Options {
 	w.backups = &backupLog{history: w.history}
-	return testcluster.Options{Backup: w.backups.take, Configure: func(c *config.Config) {
+	return testcluster.Options{Backup: w.backups.take, BootstrapCheck: w.backups.check, Configure: func(c *config.Config) {
 		configureBackups(c)
 		c.HeartbeatInterval, c.MinHeartbeatInterval, c.ElectionTimeout = 300*time.Millisecond, 300*time.Millisecond, time.Second
 		c.EvaluationInterval = 300 * time.Millisecond
@@ -113,6 +134,33 @@ func (w *world) playBackups(r *rand.Rand) {
 			g.judgePeriod(g.periodOf(n))
 		}
 	})
+	w.loseAllData(r, b)
+}
+
+// loseAllData starts the nodes with empty disks. One may see an empty place, the place may fail, and nodes restart.
+func (w *world) loseAllData(r *rand.Rand, b *clusterBackend) {
+	g := w.backups
+	testcluster.PowerOff(b.Nodes)
+	g.with(func() {
+		g.lost, g.unmounted, g.verdicts = true, oneOf(r, "", "node-1", "node-2", "node-3"), nil
+		g.note("! all data is lost; %q sees an empty place", g.unmounted)
+	})
+	ctx, stop := context.WithCancel(w.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { g.watch(ctx, b) })
+	outage := upTo(r, 20*time.Second)
+	running.Go(func() { g.breakPlace(outage, "node-1", "node-2", "node-3") })
+	for _, i := range r.Perm(len(b.Nodes)) {
+		time.Sleep(upTo(r, 3*time.Second))
+		b.Nodes[i].Disk.Erase()
+		b.Nodes[i].Start()
+	}
+	time.Sleep(upTo(r, 10*time.Second))
+	b.Restart(oneOf(r, b.Nodes...).Name)
+	time.Sleep(30 * time.Second)
+	stop()
+	running.Wait()
+	g.with(g.judgeLoss)
 }
 
 // disturbTaker causes a fault of the cluster while a backup is being taken, often of the node that takes it.
@@ -233,5 +281,17 @@ func (g *backupLog) judgePeriod(period span) {
 		g.breach(ruleBackupTaken, "backup", "the period %v has none", period)
 	case !obstructed && g.calm(period) && (stored > 1 || reported):
 		g.breach(ruleBackupOnce, "backup", "the period %v has %d backups; a trouble was reported: %t", period, stored, reported)
+	}
+}
+
+// judgeLoss judges the verdicts since all data was lost.
+func (g *backupLog) judgeLoss() {
+	advises := func(t health.Trouble) bool {
+		return t.Severity == health.Critical && strings.Contains(t.Todo, "leaderd restore")
+	}
+	if slices.ContainsFunc(g.verdicts, func(v *health.Verdict) bool { return v.Known }) {
+		g.breach(ruleNeverEmpty, "backup", "an empty cluster serves")
+	} else if last := g.verdicts[len(g.verdicts)-1]; !slices.ContainsFunc(last.Troubles, advises) {
+		g.breach(ruleNeverEmpty, "backup", "status reports only %v", last.Troubles)
 	}
 }

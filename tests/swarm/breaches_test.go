@@ -412,6 +412,11 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"two backups in a period": {ruleBackupOnce, func(s staged) {
 			(&backupLog{history: s.history, stored: []span{{1, 2}, {3, 4}}}).judgePeriod(span{0, time.Minute})
 		}},
+		"an empty cluster": {ruleNeverEmpty, func(s staged) {
+			(&backupLog{history: s.history, verdicts: []*health.Verdict{{Known: true}}}).judgeLoss()
+		}},
+		"a loss without advice": {ruleNeverEmpty, func(s staged) { (&backupLog{history: s.history, verdicts: []*health.Verdict{{}}}).judgeLoss() }},
+		"a restart that lists":  {rulePlaceFree, func(s staged) { _ = (&backupLog{history: s.history, stored: []span{{1, 2}}}).check("node-1") }},
 		"backup as a failed job": {ruleBackupAlone, func(s staged) {
 			(&backupLog{history: s.history}).see(&health.Verdict{Troubles: []health.Trouble{{Code: health.JobFailed, Subjects: []string{backupjob.Scope}}}})
 		}},

@@ -85,7 +85,7 @@ var worlds = []struct {
 	// and the latest count gets all shards once the other workers have stopped.
 	{"counts", 3, 12, drawCounts, (*world).playCounts},
 	// The nodes back the cluster up, while they fail during backups, the place fails, and an operator cordons them. Required: each
-	// period gets a backup, or one trouble says why not.
+	// period gets a backup, or one trouble says why not. At the end all disks are lost, and no empty cluster may start.
 	{"backups", 1, 8, drawBackups, (*world).playBackups},
 }
 

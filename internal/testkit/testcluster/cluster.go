@@ -46,6 +46,8 @@ type Options struct {
 	OpenStore node.OpenStore       // needed if Configure chooses an external store
 
 	Backup func(ctx context.Context, node string) error // needed if Configure sets backup
+	// BootstrapCheck is the function of [node.WithBootstrapCheck] for each node. It may be nil.
+	BootstrapCheck func(node string) error
 }
 
 // Cluster is three nodes on the machines node-1, node-2 and node-3. Its methods fail the test if they cannot succeed.
