@@ -60,13 +60,13 @@ func testForgottenValues(t *testing.T, api *kubeAPI) {
 	// The advised flags also work on reused values, with which Helm would merge an empty map.
 	for value, trace := range map[string]string{"settings.audit.maxAge=1h": "maxAge", "certManager.caSecret=ca": "reused-0-ca.pem"} {
 		const reuse = "helm upgrade reused deploy/helm --reset-then-reuse-values "
-		has := "kubectl get configmap reused -o 'jsonpath={.data}' > data; grep -c " + trace + " data || true"
+		has := "kubectl get configmap reused -o 'jsonpath={.data}' > data; grep -o " + trace + " data || true"
 		d.run("helm upgrade --install reused deploy/helm --reset-then-reuse-values --set image=a,mode=stopped," + value)
 		_, err := d.try(reuse + "--set " + regexp.MustCompile(`^\w+`).FindString(value) + "=null")
-		if err == nil || d.run(has) == "0" {
+		if err == nil || d.run(has) == "" {
 			t.Fatalf("%s has no effect, or can be left out", value)
 		}
-		if d.run(reuse + regexp.MustCompile(`--set-json \S+`).FindString(err.Error())); d.run(has) != "0" {
+		if d.run(reuse + regexp.MustCompile(`--set-json \S+`).FindString(err.Error())); d.run(has) != "" {
 			t.Errorf("%s has outlasted the advice in: %v", value, err)
 		}
 	}

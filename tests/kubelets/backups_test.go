@@ -20,7 +20,8 @@ const (
 	memberFlags = "--set 'spread=false,members={billing}'" + aside
 )
 
-// After the loss of every volume, the empty cluster backs itself up to the same place. The earlier backups outlast that.
+// After the loss of every volume, the nodes wait. Started empty, the cluster backs itself up to the same place. The earlier backups
+// outlast that.
 func TestBackupsToAVolumeSurviveTheOtherVolumes(t *testing.T) {
 	o := newOperator(t, "volume")
 	o.run("kubectl create namespace volume; kubectl config set-context --current --namespace volume")
@@ -31,8 +32,13 @@ func TestBackupsToAVolumeSurviveTheOtherVolumes(t *testing.T) {
 	o.completeJob()
 	fence := o.leadOnce()
 
-	o.run(helmSet+"mode=stopped", "kubectl delete pvc --selector app.kubernetes.io/name=leaderd", helmSet+"mode=serve --wait")
-	o.done("every volume is lost, and the cluster is empty")
+	o.run(helmSet+"mode=stopped", "kubectl delete pvc --selector app.kubernetes.io/name=leaderd", helmSet+"mode=serve")
+	o.Log(o.await("! " + omnirelay + "status > status.txt; grep -A1 'leaderd-2, .*holds backups of cluster' status.txt"))
+	o.done("every volume is lost, and the nodes wait")
+	recipe := o.recipe(helmPage, "Restore a backup")
+	keepVolumes := regexp.MustCompile(`(?m)^ *kubectl delete pvc.*$`).ReplaceAllString(recipe[1], "")
+	o.run(keepVolumes, strings.Replace(recipe[2], "--name ${name:?}", "--empty", 1), recipe[3])
+	o.done("the cluster is started empty")
 	if jobs := o.run(omnirelay + "jobs list"); strings.Contains(jobs, "billing/") {
 		t.Fatalf("the cluster still has its jobs: %s", jobs)
 	}

@@ -21,7 +21,7 @@ func TestANodeWithAnUnreadableLogIsNotCalledEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = backUpNodes(t.Context(), configs, filepath.Join(t.TempDir(), "backup"))
-	if err == nil || !strings.Contains(err.Error(), "too damaged") || !strings.Contains(err.Error(), "fence jump") {
+	if err == nil || !strings.Contains(err.Error(), "too damaged") || !strings.Contains(err.Error(), "restore --empty") {
 		t.Errorf("got %v, want the damage and its remedy", err)
 	}
 }

@@ -62,7 +62,7 @@ func (b *File) readReplaceable(log *StoredLog) (*logpb.State, error) {
 	if old == nil || old.ClusterId != now.ClusterId {
 		return nil, nil
 	}
-	if origin, isNew := log.Registry.Origin(); isNew && old.JumpedTo < origin.First {
+	if origin, isNew := log.Registry.Origin(); isNew && old.JumpedTo < origin.First || startedEmpty(now) && !startedEmpty(old) {
 		return nil, fmt.Errorf("%s holds the data of an earlier cluster %s, and this one was created without it; nothing was changed: "+
 			"restore that backup, or choose another path to keep both", b.path, old.ClusterId)
 	}
