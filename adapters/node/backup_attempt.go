@@ -109,6 +109,10 @@ func (n *Node) takeBackup(ctx context.Context, _ client.Token) error {
 	}
 	began := time.Now()
 	n.logger.Info("taking a backup")
+	ctx = backupjob.OnMissing(ctx, func() {
+		n.logger.Warn("this node cannot see the cluster's last backup; check that the place is mounted, and shared by all nodes", "place", n.config.Backup.Place())
+		n.metrics.Health().BackupMissing()
+	})
 	switch err, cause := n.env.Backup(ctx), context.Cause(ctx); {
 	case err == nil:
 		client.MarkFinished(ctx)

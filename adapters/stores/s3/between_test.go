@@ -82,7 +82,7 @@ func behind(t *testing.T, p *between) Options {
 
 func connected(t *testing.T, o Options) *bucket {
 	t.Helper()
-	b, err := connect(o)
+	b, err := connect(o, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

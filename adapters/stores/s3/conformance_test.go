@@ -51,7 +51,7 @@ func siteOptions(at logtest.Site) Options {
 // damage changes what the index says.
 func damage(name, want string, do func(*logpb.StoredIndex)) logtest.Damage {
 	return logtest.Damage{Name: name, Want: want, Do: func(ctx context.Context, at logtest.Site) error {
-		b, err := connect(siteOptions(at))
+		b, err := connect(siteOptions(at), 1)
 		if err != nil {
 			return err
 		}

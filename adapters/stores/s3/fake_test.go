@@ -118,7 +118,7 @@ func (f *fakeStorage) open(t *testing.T) (*stores.Log, error) {
 	t.Helper()
 	f.objects = map[string]fakeObject{}
 	// With https, the library sends content without chunk signatures.
-	b, err := connect(Options{Endpoint: "https://127.0.0.1:1", Region: "here", Bucket: "bucket", Prefix: "/log/", AccessKey: "key", SecretKey: "secret"})
+	b, err := connect(Options{Endpoint: "https://127.0.0.1:1", Region: "here", Bucket: "bucket", Prefix: "/log/", AccessKey: "key", SecretKey: "secret"}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

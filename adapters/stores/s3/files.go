@@ -4,25 +4,33 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// partBytes is how much of a file an upload holds in memory. S3 allows 10,000 parts.
-const partBytes = 16 << 20
+const (
+	// partBytes is how much of a file an upload holds in memory. S3 allows 10,000 parts.
+	partBytes = 16 << 20
+	// fileAttempts is how often the library sends a request that fails for a reason that may pass.
+	fileAttempts = 5
+)
 
-// Files are the objects directly below a prefix, used as plain files. They need no conditional writes.
+// Files are the objects directly below a prefix, used as plain files. They need no conditional writes, so a request that
+// fails can be repeated.
 type Files struct{ b *bucket }
 
 // OpenFiles prepares access to the objects below o.Prefix. It sends no request, and ignores o.ClusterID.
 func OpenFiles(o Options) (*Files, error) {
-	b, err := connect(o)
+	b, err := connect(o, fileAttempts)
 	if err != nil {
 		return nil, err
 	}
+	b.transport.dial = endStalls(dial)
 	return &Files{b}, nil
 }
 
@@ -34,7 +42,7 @@ func (f *Files) List(ctx context.Context, visit func(name string, size int64) er
 	prefix := f.b.object("")
 	for o := range f.b.client.Client.ListObjectsIter(ctx, f.b.options.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		if o.Err != nil {
-			return f.b.explained(o.Err)
+			return f.explained(o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, prefix); name != "" && !strings.Contains(name, "/") {
 			if err := visit(name, o.Size); err != nil {
@@ -57,8 +65,10 @@ func (f *Files) Put(ctx context.Context, name string, content io.Reader) error {
 	default:
 		content, size = io.MultiReader(&first, content), -1
 	}
-	_, err = f.b.client.Client.PutObject(ctx, f.b.options.Bucket, f.b.object(name), content, size, minio.PutObjectOptions{PartSize: partBytes})
-	return f.b.explained(err)
+	// Object Lock requires a checksum. Google's storage gets a large file as one stream, for which the library cannot compute one.
+	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: size >= 0 || !s3utils.IsGoogleEndpoint(*f.b.client.EndpointURL())}
+	_, err = f.b.client.Client.PutObject(ctx, f.b.options.Bucket, f.b.object(name), content, size, options)
+	return f.explained(err)
 }
 
 // Open returns a file's content, or [fs.ErrNotExist].
@@ -67,7 +77,7 @@ func (f *Files) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return nil, fs.ErrNotExist
 	}
-	return body, f.b.explained(err)
+	return body, f.explained(err)
 }
 
 // Remove deletes a file. It is not an error if the file is missing.
@@ -76,5 +86,18 @@ func (f *Files) Remove(ctx context.Context, name string) error {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // unlike Amazon, some providers report it
 		return nil
 	}
-	return f.b.explained(err)
+	return f.explained(err)
+}
+
+// explained puts the storage's own words before any advice, because one code has many causes: access is also denied by a
+// retention period, a quota or a disabled key.
+func (f *Files) explained(err error) error {
+	answer, advice := minio.ToErrorResponse(err), f.b.explained(err)
+	switch {
+	case answer.Code == "":
+		return advice
+	case advice.Error() == err.Error():
+		return fmt.Errorf("%s: %w", answer.Code, err)
+	}
+	return fmt.Errorf("%s: %w (%w)", answer.Code, err, advice)
 }

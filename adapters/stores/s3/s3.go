@@ -67,7 +67,7 @@ type bucket struct {
 
 // Open is stores.Open for storage that writes on conditions. It makes an index if nothing is there yet.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
-	b, err := connect(o)
+	b, err := connect(o, 1) // a write that is repeated could find its own effect, and call it another's
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,8 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return log, nil
 }
 
-func connect(o Options) (*bucket, error) {
+// connect prepares a client that sends each request at most attempts times.
+func connect(o Options, attempts int) (*bucket, error) {
 	at, err := url.Parse(o.Endpoint)
 	if err != nil {
 		return nil, store.Unfitf("the endpoint is not a valid URL: %v", err)
@@ -87,13 +88,12 @@ func connect(o Options) (*bucket, error) {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{AccessKey: o.AccessKey, Password: o.SecretKey, TLS: o.TLS}
 	}
-	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &transport{credentials: o.Credentials}}
+	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &transport{credentials: o.Credentials, dial: dial}}
 	b.latest.Store(&index{StoredIndex: &logpb.StoredIndex{}})
 	b.ended, b.end = context.WithCancel(context.Background())
 	b.keys = keysOf(b.ended, o.Credentials)
 	b.client, err = minio.NewCore(at.Host, &minio.Options{
-		Creds: b.keys, Secure: at.Scheme == "https", Region: o.Region, Transport: b.transport,
-		MaxRetries: 1, // a write that is repeated could find its own effect, and call it another's
+		Creds: b.keys, Secure: at.Scheme == "https", Region: o.Region, Transport: b.transport, MaxRetries: attempts,
 	})
 	if err != nil {
 		return nil, store.Unfitf("%v", err)

@@ -38,6 +38,7 @@ func (b *bucket) Addresses() []string {
 // transport sends the library's requests with the current TLS settings.
 type transport struct {
 	credentials stores.Credentials
+	dial        resolve.DialFunc
 
 	mu   sync.Mutex
 	tls  *tls.Config // with which pool was made
@@ -53,7 +54,7 @@ func (t *transport) current() *http.Transport {
 			t.pool.CloseIdleConnections()
 		}
 		t.tls, t.pool = config, &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: connections, DialContext: dial,
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: connections, DialContext: t.dial,
 			IdleConnTimeout: time.Minute, ResponseHeaderTimeout: headerWithin, DisableCompression: true, ExpectContinueTimeout: agreeWithin,
 			TLSNextProto: map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/2 would go on using a connection that is dead
 		}
@@ -90,6 +91,9 @@ func fromProxy(r *http.Response) bool {
 	case http.StatusOK:
 		return r.Request.Method == http.MethodGet && strings.HasPrefix(r.Header.Get("Content-Type"), "text/html")
 	case http.StatusNotFound, http.StatusForbidden:
+		if r.Request.Method == http.MethodHead { // no response to it has a body
+			return false
+		}
 		body, _ := io.ReadAll(io.LimitReader(r.Body, maxErrorBytes)) // a truncated body does not parse
 		_ = r.Body.Close()
 		r.Body = io.NopCloser(bytes.NewReader(body))

@@ -41,6 +41,7 @@ const (
 	AuditRetentionShort      Code = "audit-retention-short"
 
 	BackupFailed  Code = "backup-failed"
+	BackupMissing Code = "backup-missing"
 	BackupOverdue Code = "backup-overdue"
 
 	ShardsNotServed     Code = "shards-not-served"
@@ -113,6 +114,7 @@ var codes = map[Code]struct {
 	AuditRetentionShort:      {Warning, 0},
 
 	BackupFailed:  {Warning, 0},
+	BackupMissing: {Warning, 24 * time.Hour},
 	BackupOverdue: {Warning, 0},
 
 	ShardsNotServed:     {Warning, 0}, // a node rates an outage by its age

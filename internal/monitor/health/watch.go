@@ -150,7 +150,7 @@ func (l *Look) Findings(node string, limit int) []*controlpb.Finding {
 	all = append(all, w.forgotten.findings(limit)...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Concat(w.machine.findings(node), w.events.findings(), all)
+	return slices.Concat(w.machine.findings(node), w.events.findings(), w.backups.placeFindings(node), all)
 }
 
 // worstOf keeps the first n of some findings with one code, and replaces the others with one. The order is that of harm and age,

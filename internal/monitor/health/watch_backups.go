@@ -25,6 +25,7 @@ type backups struct {
 	state    backupjob.State
 	dueSince time.Time // by the calendar
 	seenDue  time.Time // when the watch first saw that; zero if no backup is due
+	missing  time.Time // when the node last found that the place lacks the last backup
 }
 
 // ExpectBackups makes the watch report a period of this length that gets no backup.
@@ -39,6 +40,13 @@ func (w *Watch) BackupWaits(obstacle string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.backups.obstacle = obstacle
+}
+
+// BackupMissing notes that this node cannot see the cluster's last backup in the place.
+func (w *Watch) BackupMissing() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.backups.missing = time.Now()
 }
 
 func (b *backups) follow(g *registry.Registry, ready bool) {
@@ -70,6 +78,16 @@ func (b *backups) findings(node string) []*controlpb.Finding {
 		return []*controlpb.Finding{BackupOverdue.finding("", "a backup is overdue"+b.whyOverdue(node), "")}
 	}
 	return nil
+}
+
+// placeFindings is independent of [backups.findings], because backups succeed on a volume that is not mounted or not shared.
+func (b *backups) placeFindings(node string) []*controlpb.Finding {
+	if b.missing.IsZero() || time.Since(b.missing) >= BackupMissing.Lingers() {
+		return nil
+	}
+	what := fmt.Sprintf("at %s, %s could not see the cluster's last backup, so it may be storing backups on its own disk", clock(b.missing), node)
+	return []*controlpb.Finding{BackupMissing.finding(node, what,
+		"check that the backups' volume is mounted there, and that all nodes share it; this warning ends after a day, or when that node restarts")}
 }
 
 func (b *backups) whyOverdue(node string) string {

@@ -1,6 +1,7 @@
 package auditchain
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -37,6 +38,15 @@ func Salvage(newest []*core.Record, sources ...Reader) *Trail {
 		return good, nil
 	}
 	return &Trail{Page: page, Newest: newest}
+}
+
+// Contains reports whether the trail that [Salvage] would read has an intact record with this number and hash.
+func Contains(ctx context.Context, seq uint64, hash []byte, newest []*core.Record, sources ...Reader) (bool, error) {
+	var err error
+	if len(newest) > 0 && seq > 0 && seq < newest[0].Seq {
+		newest, err = earliestRun(ctx, seq-1, sources)
+	}
+	return slices.ContainsFunc(newest, func(r *core.Record) bool { return r.Seq == seq && bytes.Equal(r.Hash, hash) }), err
 }
 
 // earliestRun returns the run of intact records that starts soonest after a sequence number.

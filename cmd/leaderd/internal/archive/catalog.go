@@ -7,10 +7,8 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"slices"
 	"strconv"
@@ -44,17 +42,20 @@ type entry struct {
 	size    int64    // 0 if the backup itself is missing
 	files   []string // all that exist
 	receipt *receipt // nil unless the backup was verified, and still has the same size
+	// unreadable says why a receipt that exists cannot be read. Such a backup neither counts nor is pruned.
+	unreadable error
 }
 
 // receipt says that a backup was verified, and what it holds.
 type receipt struct {
-	Run      runID  `json:"run"`
-	JumpedTo uint64 `json:"jumpedTo"` // the registry's latest fence jump; a restore makes one
-	Bytes    int64  `json:"bytes"`
-	Scopes   int    `json:"scopes"`
-	Jobs     int    `json:"jobs"`
-	Records  uint64 `json:"records"` // of the audit trail
-	Missing  uint64 `json:"missingRecords"`
+	Run      runID       `json:"run"`
+	JumpedTo uint64      `json:"jumpedTo"`    // the registry's latest fence jump; a restore makes one
+	Record   auditRecord `json:"auditRecord"` // from the time of the run; zero in the receipts of release 1.1
+	Bytes    int64       `json:"bytes"`
+	Scopes   int         `json:"scopes"`
+	Jobs     int         `json:"jobs"`
+	Records  uint64      `json:"records"` // of the audit trail
+	Missing  uint64      `json:"missingRecords"`
 }
 
 // runID identifies a run of the backup job among those of all clusters. The fence alone does not, because some
@@ -62,6 +63,12 @@ type receipt struct {
 type runID struct {
 	Fence     uint64 `json:"fence"`
 	StartedNs int64  `json:"startedNs"`
+}
+
+// auditRecord identifies a record of an audit trail, and through its hash all records before it.
+type auditRecord struct {
+	Seq  uint64 `json:"seq"`
+	Hash []byte `json:"hash"`
 }
 
 func newEntry(cluster, series string, number int, taken time.Time) *entry {
@@ -101,31 +108,37 @@ func readCatalog(ctx context.Context, p place, cluster string) (entries []*entry
 	entries = slices.SortedFunc(maps.Values(byName), func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.series, b.series), cmp.Compare(a.number, b.number), cmp.Compare(a.name, b.name))
 	})
-	group, ctx := errgroup.WithContext(ctx)
+	var group errgroup.Group
 	group.SetLimit(parallelReads)
 	for _, e := range entries {
 		if e.size > 0 && slices.Contains(e.files, e.name+receiptSuffix) {
-			group.Go(func() error { return e.readReceipt(ctx, p) })
+			group.Go(func() error { e.unreadable = e.readReceipt(ctx, p); return ctx.Err() })
 		}
 	}
 	return entries, others, group.Wait()
 }
 
-// readReceipt ignores a receipt that is damaged, or has just been pruned.
+// bySeries groups entries, and keeps their order.
+func bySeries(entries []*entry) map[string][]*entry {
+	series := map[string][]*entry{}
+	for _, e := range entries {
+		series[e.series] = append(series[e.series], e)
+	}
+	return series
+}
+
+// readReceipt ignores the receipt of a backup that has changed its size.
 func (e *entry) readReceipt(ctx context.Context, p place) error {
-	var text []byte
 	file, err := p.Open(ctx, e.name+receiptSuffix)
-	if err == nil {
-		text, err = io.ReadAll(io.LimitReader(file, maxReceiptBytes))
-		err = errors.Join(err, file.Close())
+	if err != nil {
+		return err
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot read a receipt: %w (%s)", err, e.name+receiptSuffix)
-	}
-	if r := new(receipt); json.Unmarshal(text, r) == nil && r.Bytes == e.size {
+	defer func() { _ = file.Close() }() // it was only read
+	r := new(receipt)
+	if err = json.NewDecoder(io.LimitReader(file, maxReceiptBytes)).Decode(r); err == nil && r.Bytes == e.size {
 		e.receipt = r
 	}
-	return nil
+	return err
 }
 
 func (e *entry) writeReceipt(ctx context.Context, p place) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/cmd/internal/commandline"
+	"github.com/omnirelay/leadership/internal/monitor/backupjob"
 	"github.com/omnirelay/leadership/internal/system/lifeline"
 )
 
@@ -23,6 +24,8 @@ const (
 	childName = "leaderd-backup"
 	// settingsVariable holds the child's settings as JSON. The file is not read again, because it may have been edited.
 	settingsVariable = "LEADERD_BACKUP_SETTINGS"
+	// missingMark begins the child's output if the place lacks the last backup. It is written at once, because the child may be killed.
+	missingMark = "!"
 
 	exitWithin     = 2 * time.Second // after a kill
 	maxOutputBytes = 4 << 10
@@ -65,9 +68,14 @@ func runChild(ctx context.Context, c *config.Config, logger *slog.Logger) error 
 	}
 	var stdout, stderr firstLine
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	switch err := cmd.Run(); {
+	err = cmd.Run()
+	report, missing := strings.CutPrefix(stdout.String(), missingMark)
+	if missing {
+		backupjob.ReportMissing(ctx)
+	}
+	switch {
 	case err == nil:
-		logger.Info("stored and verified a backup", "node", c.NodeID, "place", c.Backup.Place(), "backup", stdout.String())
+		logger.Info("stored and verified a backup", "node", c.NodeID, "place", c.Backup.Place(), "backup", report)
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -113,7 +121,7 @@ func Enter() {
 	var report string
 	err := json.Unmarshal([]byte(settings), &c)
 	if err == nil {
-		report, err = takeBackup(context.Background(), &c)
+		report, err = takeBackup(context.Background(), &c, func() { fmt.Print(missingMark) })
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, strings.ReplaceAll(commandline.Mask(err.Error()), "\n", "; "))

@@ -3,8 +3,8 @@
 // Each backup has a receipt, a small JSON file that is written only after the backup has been read back and verified. A
 // backup without a receipt never counts.
 //
-// The cluster id does not prove whose backup a file is, because a rebuilt cluster and a cluster's clone have the same id.
-// Backups therefore form series. A receipt names the run of the backup job that wrote it, and the registry remembers its
-// latest runs. A cluster continues a series only if it remembers the run behind the newest backup in it, and it prunes no
-// other series. Backups are ordered by their number in the series, so pruning depends on no clock.
+// The cluster id does not prove whose backup a file is, because a rebuilt, rolled-back or cloned cluster has the same id.
+// A cluster therefore prunes only the backups that it descends from. The proof is a record of its hash-chained audit trail,
+// which the receipt quotes. The trail drops old records, so backups form series, in which each descends from the one before
+// it, and only the newest needs the proof. Pruning depends on no clock.
 package archive

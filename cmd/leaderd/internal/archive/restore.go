@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/cmd/internal/commandline"
 	"github.com/omnirelay/leadership/cmd/internal/terminal"
 	"github.com/omnirelay/leadership/cmd/leaderd/internal/backup"
 )
@@ -53,6 +54,9 @@ func printEntries(out io.Writer, entries []*entry) error {
 			if r.Missing > 0 {
 				notes = append(notes, "the audit trail has gaps")
 			}
+		}
+		if e.unreadable != nil {
+			notes = append(notes, "cannot read its receipt: "+commandline.Mask(e.unreadable.Error()))
 		}
 		if i > 0 && entries[i-1].series != e.series {
 			notes = append(notes, "another series begins, as after a rebuild or restore")

@@ -1,96 +1,70 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 )
 
-// maxSeries limits a place, because nothing prunes an earlier series. Nodes that do not share their directory begin one
-// whenever another node has taken the previous backup.
-const maxSeries = 50
-
-// countSeries counts the series that have a verified backup.
-func countSeries(entries []*entry) int {
-	verified := map[string]bool{}
-	for _, e := range entries {
-		if e.receipt != nil {
-			verified[e.series] = true
-		}
+// expired returns the entries of some series that are no longer needed, oldest first. The entries must be in the order of
+// [readCatalog].
+//
+// A run that has lost its lease may still be working, so any file without a receipt may be about to get one. Two rules keep such
+// runs from deleting the backups on which the other relies:
+//   - The attempts at one backup share its number. Only the last of them counts as verified, and only the others are deleted
+//     for lack of a receipt. Failed attempts therefore leave two files at most.
+//   - Any other file expires only because of verified backups that are newer, and all runs agree on that order.
+func expired(entries []*entry, own []string, keep int) (old []*entry) {
+	type candidate struct {
+		*entry
+		fence      uint64 // of the first verified backup from this one on, which orders it among other series
+		superseded bool   // by another attempt with the same number
 	}
-	return len(verified)
-}
-
-// lineage is what a registry knows of its own backups.
-type lineage struct {
-	jumpedTo uint64
-	current  runID
-	success  runID // the latest run that succeeded; zero if none has
-	failure  runID // the run before the current one, if it failed or was interrupted
-	retry    bool  // failure and current belong to the same period
-}
-
-// predecessor returns the backup that a registry continues, or nil if it must begin a new series. A cluster that was
-// rebuilt remembers no run of the series, one that was rolled back does not remember the latest, and one that was
-// restored has made a fence jump. The entries must be in the order of [readCatalog].
-func (l lineage) predecessor(entries []*entry) *entry {
-	newest := map[string]*entry{}
-	for _, e := range entries {
-		// Runs that overlap give their backups the same number.
-		if n := newest[e.series]; e.receipt != nil && (n == nil || e.number > n.number || e.receipt.Run.Fence >= n.receipt.Run.Fence) {
-			newest[e.series] = e
-		}
-	}
-	for _, run := range []runID{l.current, l.failure, l.success} {
-		for _, e := range entries {
-			if e == newest[e.series] && run != (runID{}) && e.receipt.Run == run && e.receipt.JumpedTo == l.jumpedTo {
-				return e
+	var candidates []candidate // newest first
+	series := bySeries(entries)
+	for _, name := range own {
+		fence, number := uint64(math.MaxUint64), 0
+		for _, e := range slices.Backward(series[name]) {
+			if e.receipt != nil {
+				fence = min(fence, e.receipt.Run.Fence)
+			}
+			if candidates = append(candidates, candidate{e, fence, e.number == number}); e.size > 0 {
+				number = e.number
 			}
 		}
 	}
-	return nil
-}
-
-// expired returns the entries of a series that are no longer needed. The entries must be in the order of [readCatalog].
-//
-// An entry expires only because of verified backups that are newer. Runs that overlap agree on that order, so they
-// cannot delete each other's reasons. An entry without a receipt may be about to get one, so it is treated as if its
-// trail had no gaps.
-func expired(entries []*entry, series string, keep int) (old []*entry) {
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.fence, a.fence) })
 	newer, newerWithoutGaps := 0, false
-	for _, e := range slices.Backward(entries) {
-		if e.series != series {
-			continue
-		}
-		hasGaps := e.receipt != nil && e.receipt.Missing > 0
-		if newer >= keep && (hasGaps || newerWithoutGaps) {
-			old = append(old, e)
-		}
-		if e.receipt != nil {
+	for _, c := range candidates {
+		hasGaps := c.receipt != nil && c.receipt.Missing > 0
+		switch {
+		case c.unreadable != nil:
+		case c.size == 0, c.receipt == nil && c.superseded, newer >= keep && (hasGaps || newerWithoutGaps):
+			old = append(old, c.entry)
+		case c.receipt != nil && !c.superseded:
 			newer, newerWithoutGaps = newer+1, newerWithoutGaps || !hasGaps
 		}
 	}
+	slices.Reverse(old)
 	return old
 }
 
-// prune deletes the expired backups of a series, and returns their number. One file that cannot be deleted does not keep
-// the others.
-func prune(ctx context.Context, p place, cluster, series string, keep int) (pruned int, err error) {
-	entries, _, err := readCatalog(ctx, p, cluster)
-	if err != nil {
-		return 0, err
-	}
-	for _, e := range expired(entries, series, keep) {
+// remove deletes entries, and returns their number. One file that cannot be deleted does not keep the others.
+func remove(ctx context.Context, p place, entries []*entry) (removed int, err error) {
+	for _, e := range entries {
 		if failed := e.remove(ctx, p); failed != nil {
 			err = failed
 		} else {
-			pruned++
+			removed++
 		}
 	}
-	return pruned, err
+	return removed, err
 }
 
+// remove deletes the receipt last, so that an interruption leaves nothing that looks like an attempt.
 func (e *entry) remove(ctx context.Context, p place) error {
-	for _, name := range e.files {
+	for _, name := range slices.Sorted(slices.Values(e.files)) {
 		if err := p.Remove(ctx, name); err != nil {
 			return err
 		}

@@ -18,7 +18,8 @@ const bufferBytes = 256 << 10
 
 // source is a registry at one moment.
 type source struct {
-	lineage
+	history
+	record       auditRecord // for the receipt
 	scopes, jobs int
 	encode       func(context.Context, io.Writer) (auditchain.Summary, error)
 }
@@ -31,10 +32,11 @@ type run struct {
 	now     func() time.Time
 	read    func(ctx context.Context, use func(source) error) error
 	verify  func(context.Context, io.Reader) (auditchain.Summary, error)
+	missing func() // is called if the place lacks the registry's last backup
 }
 
-// take stores a backup, reads it back, writes its receipt and prunes. It returns a line for the log. Its errors name the
-// cause first, because the registry keeps only their beginning.
+// take prunes, stores a backup, reads it back, writes its receipt and prunes again. It returns a line for the log. Its errors
+// name the cause first, because the registry keeps only their beginning.
 func (r *run) take(ctx context.Context) (report string, err error) {
 	defer func() { err = causeFirst(err) }()
 	// The listing comes first, so that the registry is at least as new as every backup in it.
@@ -43,13 +45,28 @@ func (r *run) take(ctx context.Context) (report string, err error) {
 		return "", err
 	}
 	var e *entry
+	var own []string
+	var pruned int
 	var written auditchain.Summary
 	err = r.read(ctx, func(s source) (err error) {
-		previous := s.predecessor(entries)
-		if previous == nil && countSeries(entries) >= maxSeries {
-			return fmt.Errorf("the place has %d series, and this would begin another; let all nodes share the place, and delete old series", maxSeries)
+		if s.missesLastBackup(entries) {
+			r.missing()
 		}
-		e, written, err = r.store(ctx, s, previous)
+		var previous *entry
+		if own, previous, err = s.ownSeries(ctx, entries); err != nil {
+			return err
+		}
+		pruned, _ = remove(ctx, r.place, expired(entries, own, r.keep)) // the backup matters more, and the second pruning reports it
+		switch {
+		case previous == nil:
+			e = newEntry(r.cluster, own[0], 1, r.now())
+		case previous.receipt.Run == s.retried: // or a place that refuses deletions would get a file for every attempt
+			e, previous.receipt.Run, previous.receipt.Record = previous, s.current, s.record
+			return nil
+		default:
+			e = newEntry(r.cluster, previous.series, previous.number+1, r.now())
+		}
+		written, err = r.store(ctx, s, e)
 		return err
 	})
 	if err != nil {
@@ -57,14 +74,17 @@ func (r *run) take(ctx context.Context) (report string, err error) {
 	}
 	if isNew := e.files == nil; isNew {
 		if err := r.readBack(ctx, e, written); err != nil {
-			_ = r.place.Remove(ctx, e.name) // if it stays, it has no receipt, and is pruned
 			return "", fmt.Errorf("the stored backup failed its check: %w (%s)", err, e.name)
 		}
 	}
 	if err := e.writeReceipt(ctx, r.place); err != nil {
 		return "", err
 	}
-	pruned, err := prune(ctx, r.place, r.cluster, e.series, r.keep)
+	if entries, _, err = readCatalog(ctx, r.place, r.cluster); err == nil {
+		var more int
+		more, err = remove(ctx, r.place, expired(entries, own, r.keep))
+		pruned += more
+	}
 	if err != nil {
 		return "", fmt.Errorf("the backup is stored, but pruning failed: %w", err)
 	}
@@ -79,18 +99,8 @@ func causeFirst(err error) error {
 	return err
 }
 
-// store writes the backup that follows previous, which may be nil. A retry adopts the verified backup of its period
-// instead, or a place that refuses deletions would get a file for every attempt.
-func (r *run) store(ctx context.Context, s source, previous *entry) (e *entry, written auditchain.Summary, err error) {
-	switch {
-	case previous == nil:
-		e = newEntry(r.cluster, randomTag(), 1, r.now())
-	case s.retry && previous.receipt.Run == s.failure:
-		previous.receipt.Run = s.current
-		return previous, written, nil
-	default:
-		e = newEntry(r.cluster, previous.series, previous.number+1, r.now())
-	}
+// store writes a backup, and prepares its receipt.
+func (r *run) store(ctx context.Context, s source, e *entry) (written auditchain.Summary, _ error) {
 	reader, writer := io.Pipe()
 	encoded := make(chan error, 1)
 	go func() {
@@ -106,17 +116,17 @@ func (r *run) store(ctx context.Context, s source, previous *entry) (e *entry, w
 	stored := r.place.Put(ctx, e.name, content)
 	_ = reader.Close() // it returns nil
 	if err := <-encoded; err != nil && !errors.Is(err, io.ErrClosedPipe) {
-		return nil, written, fmt.Errorf("cannot read the registry: %w", err)
+		return written, fmt.Errorf("cannot read the registry: %w", err)
 	}
 	if stored != nil {
-		return nil, written, fmt.Errorf("cannot store the backup: %w", stored)
+		return written, fmt.Errorf("cannot store the backup: %w", stored)
 	}
 	e.size = content.bytes
 	e.receipt = &receipt{
-		Run: s.current, JumpedTo: s.jumpedTo, Bytes: e.size, Scopes: s.scopes, Jobs: s.jobs,
+		Run: s.current, JumpedTo: s.jumpedTo, Record: s.record, Bytes: e.size, Scopes: s.scopes, Jobs: s.jobs,
 		Records: written.Last - written.First + 1 - written.Missing, Missing: written.Missing,
 	}
-	return e, written, nil
+	return written, nil
 }
 
 // flatten hides what an error wraps, so that no reader can take it for the end of a stream.

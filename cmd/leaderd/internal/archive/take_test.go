@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -37,7 +39,7 @@ func wantError(t *testing.T, err error, want string) {
 	}
 }
 
-func TestAFailedBackupIsNotKeptAndPrunesNothing(t *testing.T) {
+func TestAFailedBackupDoesNotCount(t *testing.T) {
 	for want, disturb := range map[string]func(*memory, *run){
 		"the stored backup failed its check: unexpected end": func(p *memory, _ *run) { p.corrupt = func(b []byte) []byte { return b[:9] } },
 		"it differs from what was written":                   func(p *memory, _ *run) { p.corrupt = func([]byte) []byte { return []byte("{}") } },
@@ -54,7 +56,7 @@ func TestAFailedBackupIsNotKeptAndPrunesNothing(t *testing.T) {
 		r := newRun(p, *c, 1, time.Now(), false)
 		disturb(p, r)
 		_, err := r.take(t.Context())
-		if wantError(t, err, want); len(p.files) != 2 || p.files[good] == nil {
+		if wantError(t, err, want); len(p.files)-p.used() != 1 || p.files[good] == nil || p.files[good+receiptSuffix] == nil {
 			t.Errorf("%s: the place holds %v", want, p.backups())
 		}
 	}
@@ -83,20 +85,83 @@ func TestRetriesAfterRefusedDeletionsStoreNothingMore(t *testing.T) {
 	}
 }
 
-func TestNodesThatDoNotShareThePlaceDoNotFillIt(t *testing.T) {
-	a, b, c := &memory{files: map[string][]byte{}}, &memory{files: map[string][]byte{}}, &cluster{}
-	for range maxSeries {
-		succeed(t, a, c, 1, 1)
-		succeed(t, b, c, 1, 1)
-	}
-	succeed(t, b, c, 1, 1) // it continues its last series
+// attempt does one run of a cluster, and reports whether it missed the last backup.
+func attempt(t *testing.T, p place, c *cluster, keep int) (missed bool, err error) {
 	c.begin(c.current.StartedNs+1, false)
-	_, err := newRun(a, *c, 1, time.Now(), false).take(t.Context())
-	if wantError(t, err, "let all nodes share the place"); len(a.backups()) != maxSeries || core.RunError(err.Error()) != err.Error() {
-		t.Errorf("the place holds %d backups, and the registry keeps %q", len(a.backups()), core.RunError(err.Error()))
+	r := newRun(p, *c, keep, time.Unix(c.current.StartedNs, 0), false)
+	r.missing = func() { missed = true }
+	_, err = r.take(t.Context())
+	c.succeeded = err == nil
+	return missed, err
+}
+
+func TestNodesThatDoNotShareThePlaceSaySoAndDoNotFillIt(t *testing.T) {
+	a, b, c := &memory{files: map[string][]byte{}}, &memory{files: map[string][]byte{}}, &cluster{}
+	places := []*memory{a, a, b, a, b, b, a, b, a, b}
+	for i, p := range places {
+		if missed, err := attempt(t, p, c, 2); err != nil || missed != (i > 0 && p != places[i-1]) {
+			t.Errorf("run %d: %v; it missed the last backup: %t", i, err, missed)
+		}
 	}
-	delete(a.files, a.backups()[0])
-	succeed(t, a, c, 1, 1)
+	if len(a.backups()) != 2 || len(b.backups()) != 2 {
+		t.Errorf("the places hold %v and %v", a.backups(), b.backups())
+	}
+}
+
+func TestTheLastBackupIsNotMissedWithoutReason(t *testing.T) {
+	for name, disturb := range map[string]func(*memory, *cluster){
+		"its receipt is unreadable": func(p *memory, _ *cluster) { p.unreadable = func(string) bool { return true } },
+		"a restore came after it":   func(p *memory, c *cluster) { clear(p.files); c.jumpedTo = 100 },
+		"a run whose result was lost has pruned it": func(p *memory, c *cluster) {
+			succeed(t, p, c, 1, 1)
+			c.succeeded = false
+		},
+	} {
+		p, c := &memory{files: map[string][]byte{}}, &cluster{}
+		succeed(t, p, c, 1, 2)
+		disturb(p, c)
+		if missed, err := attempt(t, p, c, 1); missed || err != nil {
+			t.Errorf("%s: %v; it was missed: %t", name, err, missed)
+		}
+	}
+}
+
+// The receipts of release 1.1 have no audit record either.
+func TestASeriesGoesOnWithoutTheAuditTrail(t *testing.T) {
+	p, c := &memory{files: map[string][]byte{}}, &cluster{}
+	for range 4 {
+		c.trail = nil
+		succeed(t, p, c, 2, 1)
+	}
+	if names := p.backups(); len(names) != 2 || !strings.HasSuffix(names[1], "-4.backup") {
+		t.Errorf("the place holds %v", names)
+	}
+}
+
+// An operator may copy backups back without their receipts, and all clusters of release 1.0 have the same origin.
+func TestAnotherClustersBackupsWithoutReceiptsAreSpared(t *testing.T) {
+	p := &memory{files: map[string][]byte{}}
+	succeed(t, p, &cluster{}, 2, 2)
+	maps.DeleteFunc(p.files, func(name string, _ []byte) bool { return strings.HasSuffix(name, receiptSuffix) })
+	old := p.backups()
+	if succeed(t, p, &cluster{history: history{current: runID{StartedNs: 20}}}, 1, 4); len(p.backups()) != 3 || !slices.Equal(p.backups()[:2], old) {
+		t.Errorf("the place held %v, and holds %v", old, p.backups())
+	}
+}
+
+func TestADamagedReceiptIsListedAndSpared(t *testing.T) {
+	dir, c := t.TempDir(), &cluster{}
+	succeed(t, directory(dir), c, 2, 2)
+	first, _ := filepath.Glob(filepath.Join(dir, "*-1.backup.json"))
+	if err := os.Truncate(first[0], 9); err != nil {
+		t.Fatal(err)
+	}
+	succeed(t, directory(dir), c, 2, 3)
+	var out bytes.Buffer
+	want := regexp.MustCompile(`^NAME.*\n\S+-1.backup .* not verified; cannot read its receipt: unexpected EOF\n\S+-4.backup .* 9 *\n\S+-5.backup .* 9 *\n$`)
+	if err := List(t.Context(), &out, &config.Config{ClusterID: "mesh", Backup: config.Backup{Directory: dir}}); err != nil || !want.Match(out.Bytes()) {
+		t.Errorf("%v\n%s", err, &out)
+	}
 }
 
 // The numbers pass 9, where an order by name would prune the newest.
@@ -111,7 +176,7 @@ func TestADirectoryIsPrunedAndListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	succeed(t, directory(dir), old, 2, 9)
-	succeed(t, directory(dir), &cluster{lineage: lineage{current: runID{StartedNs: 20}}}, 2, 1)
+	succeed(t, directory(dir), &cluster{history: history{current: runID{StartedNs: 20}}}, 2, 1)
 	ninth, _ := filepath.Glob(filepath.Join(dir, "*-9.backup"))
 	if files, _ := os.ReadDir(dir); len(files) != 6 || len(ninth) != 1 || os.Truncate(ninth[0], 1) != nil {
 		t.Fatalf("the directory holds %v", files)

@@ -8,9 +8,11 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/omnirelay/leadership/internal/storage/auditchain"
@@ -24,6 +26,10 @@ type memory struct {
 	// corrupt may change a backup while it is stored.
 	corrupt func([]byte) []byte
 	removed func(name string)
+	// unreadable may refuse the read of a receipt.
+	unreadable func(name string) bool
+	// room limits the number of backups, whole or partial. 0 means no limit.
+	room int
 	mu      sync.Mutex
 }
 
@@ -47,10 +53,18 @@ func (m *memory) Put(_ context.Context, name string, from io.Reader) error {
 	if err != nil {
 		return err
 	}
+	if m.room > 0 && !strings.HasSuffix(name, receiptSuffix) && m.used() >= m.room {
+		return syscall.ENOSPC
+	}
+	part := name + partSuffix + "00000000"
+	m.files[part] = content[:len(content)/2]
 	if err := m.call("put", name); err != nil {
-		m.files[name+partSuffix+"00000000"] = content[:len(content)/2]
 		return err
 	}
+	if m.files[part] == nil {
+		return fs.ErrNotExist
+	}
+	delete(m.files, part)
 	if m.corrupt != nil && !strings.HasSuffix(name, receiptSuffix) {
 		content = m.corrupt(content)
 	}
@@ -65,6 +79,8 @@ func (m *memory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 		if err := m.call("open", name); err != nil {
 			return nil, err
 		}
+	} else if m.unreadable != nil && m.unreadable(name) {
+		return nil, fs.ErrPermission
 	}
 	content, ok := m.files[name]
 	if !ok {
@@ -86,6 +102,16 @@ func (m *memory) Remove(_ context.Context, name string) error {
 
 func (*memory) Close() error { return nil }
 
+// used counts the backups, whole or partial.
+func (m *memory) used() (n int) {
+	for name := range m.files {
+		if !strings.Contains(name, receiptSuffix) {
+			n++
+		}
+	}
+	return n
+}
+
 // backups returns the names of the files that are backups.
 func (m *memory) backups() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.files)), func(name string) bool { return !strings.HasSuffix(name, ".backup") })
@@ -93,19 +119,26 @@ func (m *memory) backups() []string {
 
 // cluster keeps the history of the backup job as a registry does.
 type cluster struct {
-	lineage
+	history
 	succeeded bool    // the current run has
-	history   []runID // all runs since the latest fence jump
+	runs      []runID // all since the latest fence jump
+	trail     []runID // the runs that the audit trail still has
 }
 
-// begin begins a run. All clusters count their fences from 1.
+// begin begins a run. All clusters count their fences from 1, until they jump.
 func (c *cluster) begin(startedNs int64, samePeriod bool) {
-	if c.failure = c.current; c.succeeded {
-		c.success, c.failure = c.current, runID{}
+	switch c.retried = (runID{}); {
+	case c.succeeded:
+		c.success = c.current
+	case samePeriod:
+		c.retried = c.current
 	}
-	c.retry, c.succeeded = samePeriod && c.failure != runID{}, false
-	c.current = runID{c.current.Fence + 1, startedNs}
-	c.history = append(slices.Clone(c.history), c.current)
+	c.current, c.succeeded = runID{max(c.current.Fence+1, c.jumpedTo), startedNs}, false
+	c.runs, c.trail = append(slices.Clone(c.runs), c.current), append(slices.Clone(c.trail), c.current)
+}
+
+func recordOf(r runID) auditRecord {
+	return auditRecord{r.Fence, []byte(time.Duration(r.StartedNs).String())}
 }
 
 // newRun returns the run that c has begun, whose backup is its audit trail's summary in JSON.
@@ -117,10 +150,13 @@ func newRun(p place, c cluster, keep int, now time.Time, gaps bool) *run {
 	encode := func(_ context.Context, to io.Writer) (auditchain.Summary, error) {
 		return summary, json.NewEncoder(to).Encode(summary)
 	}
+	c.hasRecord = func(_ context.Context, want auditRecord) (bool, error) {
+		return slices.ContainsFunc(c.trail, func(r runID) bool { return reflect.DeepEqual(recordOf(r), want) }), nil
+	}
 	return &run{
-		place: p, cluster: "mesh", keep: keep, now: func() time.Time { return now },
+		place: p, cluster: "mesh", keep: keep, now: func() time.Time { return now }, missing: func() {},
 		read: func(_ context.Context, use func(source) error) error {
-			return use(source{lineage: c.lineage, encode: encode})
+			return use(source{history: c.history, record: recordOf(c.current), encode: encode})
 		},
 		verify: func(_ context.Context, from io.Reader) (s auditchain.Summary, _ error) {
 			text, err := io.ReadAll(from)
