@@ -83,7 +83,7 @@ func TestDeployed(t *testing.T) {
 			if way.name == "systemd" { // the shell has none of the unit's environment
 				maintenance := strings.NewReplacer("sudo -u leaderd ", "", "/etc/leaderd/leaderd.yaml", "running-0.yaml")
 				d.run(maintenance.Replace(block(t, page, "sudo -u leaderd")))
-				d.run("MESH_LEADERSHIP__DATADIR=restored " + maintenance.Replace(command(t, contents(t, "docs/operate/backup.md"), "sudo -u leaderd leaderd restore")))
+				d.run("MESH_LEADERSHIP__DATADIR=restored " + maintenance.Replace(command(t, contents(t, "docs/operate/backup.md"), "sudo -u leaderd leaderd restore --config /etc/leaderd/leaderd.yaml - <")))
 			}
 			if way.name != "kubernetes" {
 				return

@@ -115,10 +115,11 @@ func TestSystemdRestore(t *testing.T) {
 	m.run("omnirelay mesh scopes declare billing/kept")
 	m.run(command(t, contents(t, "docs/operate/deploy.md"), "sudo -u leaderd leaderd backup"))
 	const check = "systemctl start leaderd; omnirelay mesh scopes list | grep billing/kept"
-	m.run(block(t, page, "sudo systemctl stop leaderd") + check)
+	restore := command(t, page, "sudo -u leaderd leaderd restore --config "+nodeConfig+" - <")
+	m.run(block(t, page, "sudo systemctl stop leaderd") + restore + check)
 
 	m.run("systemctl stop leaderd; rm -r /var/lib/leaderd")
-	remedy := strings.Split(m.fails(command(t, page, "sudo -u leaderd leaderd restore")), "`")
+	remedy := strings.Split(m.fails(restore), "`")
 	if len(remedy) != 3 {
 		t.Fatalf("a missing data directory gives no command to create it: %q", remedy)
 	}
@@ -130,6 +131,34 @@ func TestSystemdRestore(t *testing.T) {
 		leaderd fence jump --yes --config ` + nodeConfig)
 	if owners := m.run("stat -c %U /var/lib/a /var/lib/b"); owners != "root\nroot" {
 		t.Errorf("files outside the data directory now belong to %q", owners)
+	}
+}
+
+// The manual's steps enable backups, and bring a node that has lost its data back, with a backup or empty.
+func TestSystemdBacksUpAndWaitsAfterALoss(t *testing.T) {
+	t.Parallel()
+	m, page := installNode(t), contents(t, "docs/operate/backup.md")
+	const restore, hasScope = "sudo -u leaderd leaderd restore --config " + nodeConfig, "omnirelay mesh scopes list | grep billing/kept"
+	m.run("omnirelay mesh scopes declare billing/kept")
+	m.run(block(t, page, "sudo install -d") + block(t, page, "sudo tee -a") + block(t, page, "sudo -u leaderd leaderd config check"))
+	m.await("omnirelay status | grep 'backups: every 1h; the last was taken'")
+	name := strings.Fields(strings.Split(m.run(block(t, page, restore+" --list")), "\n")[1])[0]
+
+	m.run("systemctl stop leaderd; mv /mnt/backups /mnt/away; systemctl start leaderd")
+	m.await(hasScope)
+	m.run("mv /mnt/away /mnt/backups")
+
+	for _, flag := range []string{" --name", " --empty"} {
+		m.run("systemctl stop leaderd; rm -r /var/lib/leaderd; systemctl start leaderd")
+		m.await("{ omnirelay status || true; } | grep '/mnt/backups holds backups of cluster production'")
+		m.await("journalctl _SYSTEMD_INVOCATION_ID=" + m.property("leaderd", "InvocationID") + " | grep -e --empty")
+		m.run("systemctl stop leaderd; name=" + name + "\n" + block(t, page, restore+flag) + block(t, page, "sudo systemctl start"))
+		m.await("omnirelay status")
+		if flag == " --name" {
+			m.run(hasScope)
+		} else {
+			m.fails(hasScope)
+		}
 	}
 }
 
