@@ -141,7 +141,7 @@ func TestSystemdBacksUpAndWaitsAfterALoss(t *testing.T) {
 	const restore, hasScope = "sudo -u leaderd leaderd restore --config " + nodeConfig, "omnirelay mesh scopes list | grep billing/kept"
 	m.run("omnirelay mesh scopes declare billing/kept")
 	m.run(block(t, page, "sudo install -d") + block(t, page, "sudo tee -a") + block(t, page, "sudo -u leaderd leaderd config check"))
-	m.await("omnirelay status | grep 'backups: every 1h; the last was taken'")
+	m.await("{ omnirelay status || true; } | grep 'backups: every 1h; the last was taken'")
 	name := strings.Fields(strings.Split(m.run(block(t, page, restore+" --list")), "\n")[1])[0]
 
 	m.run("systemctl stop leaderd; mv /mnt/backups /mnt/away; systemctl start leaderd")
@@ -153,7 +153,7 @@ func TestSystemdBacksUpAndWaitsAfterALoss(t *testing.T) {
 		m.await("{ omnirelay status || true; } | grep '/mnt/backups holds backups of cluster production'")
 		m.await("journalctl _SYSTEMD_INVOCATION_ID=" + m.property("leaderd", "InvocationID") + " | grep -e --empty")
 		m.run("systemctl stop leaderd; name=" + name + "\n" + block(t, page, restore+flag) + block(t, page, "sudo systemctl start"))
-		m.await("omnirelay status")
+		m.await("omnirelay status --nodes")
 		if flag == " --name" {
 			m.run(hasScope)
 		} else {

@@ -118,6 +118,11 @@ func TestScheduledBackupsOutliveARebuiltCluster(t *testing.T) {
 
 			configs := loseAllData(t, c)
 			before := listBackups(t, config)
+			for _, n := range c.Nodes {
+				n.Start()
+			}
+			awaitNotReady(t, c.Nodes, "holds backups of cluster")
+			loseAllData(t, c)
 			leaderd(t, append([]string{"restore", "--empty"}, each("--config", configs)...)...)
 			grown(t, fences, startNodes(c))
 			first := awaitBackups(t, config, 1, func(b listedBackup) bool { return !slices.Contains(before, b) && b.jobs == "0" })
