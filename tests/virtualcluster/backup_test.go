@@ -34,6 +34,7 @@ type backedUp struct {
 
 	mu       sync.Mutex
 	broken   []string // the nodes that cannot reach the place
+	blind    bool     // the next attempt does not see the last backup
 	hangs    string   // the node whose backups never end
 	running  string   // the node that is taking a backup
 	attempts []string // their nodes
@@ -60,6 +61,10 @@ func (b *backedUp) take(ctx context.Context, node string) error {
 	b.mu.Lock()
 	b.running, b.attempts = node, append(b.attempts, node)
 	broken, done := slices.Contains(b.broken, node), time.After(backupTakes)
+	if b.blind {
+		b.blind = false
+		backupjob.ReportMissing(ctx)
+	}
 	if node == b.hangs {
 		done = nil
 	}
@@ -266,6 +271,19 @@ func TestANodeWhoseBackupFailedLetsTheOthersGoFirst(t *testing.T) {
 		b.pass(2)
 		if attempts, _ := b.tally(); !slices.Equal(attempts, []string{registrar, registrar}) {
 			t.Errorf("got the attempts %q, want two by %s", attempts, registrar)
+		}
+	})
+}
+
+func TestANodeThatCannotSeeTheLastBackupTakesOneAndWarns(t *testing.T) {
+	playBackups(t, func(_ *testing.T, b *backedUp) {
+		b.mu.Lock()
+		b.blind = true
+		b.mu.Unlock()
+		b.pass(2)
+		b.wantTroubles(string(health.BackupMissing), b.wantStored(2)[0]+" could not see the cluster's last backup")
+		if !b.verdict().Fails() {
+			b.t.Error("the status does not fail")
 		}
 	})
 }

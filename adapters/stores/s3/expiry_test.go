@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/stores"
@@ -56,4 +57,26 @@ func TestALifecycleRuleIsReportedWhileItLasts(t *testing.T) {
 			reports("after its removal", stores.Expiry{})
 		})
 	}
+}
+
+// The answer to HEAD has no body, so it looks like a proxy's.
+func TestALifecycleRuleEndsAfterItsObjectIsGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, log, _ := openFake(t, func(w http.ResponseWriter, r *http.Request, _ func(http.ResponseWriter)) bool {
+			if strings.Contains(r.URL.Path, "/cells/") {
+				w.Header().Set("X-Amz-Expiration", `expiry-date="Sun, 30 Jan 2000 00:00:00 GMT", rule-id="tidy"`)
+			}
+			return false
+		})
+		if fill(t, log, 1); log.Expiry(t.Context()).Rule != "tidy" {
+			t.Fatal("the rule is not reported")
+		}
+		f.set(func(w http.ResponseWriter, _ *http.Request, _ func(http.ResponseWriter)) bool {
+			w.WriteHeader(http.StatusNotFound)
+			return true
+		})
+		if time.Sleep(recheckAfter); log.Expiry(t.Context()).Rule != "" {
+			t.Error("the rule is still reported")
+		}
+	})
 }

@@ -267,6 +267,13 @@ func TestOnlyUnrequestedChangesOfTheRegistrarCount(t *testing.T) {
 	})
 }
 
+func TestAMissingBackupWarnsForADay(t *testing.T) {
+	watching(t, func(w *watched) {
+		w.watch.BackupMissing()
+		w.play("23h59m; ? warning backup-missing n; 1m; ?")
+	})
+}
+
 func TestTheVitalsOfANode(t *testing.T) {
 	watching(t, func(w *watched) {
 		const oldGap = 7

@@ -65,3 +65,16 @@ func TestSalvageKeepsEveryIntactRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestContainsFindsOnlyTheTrailsOwnRecords(t *testing.T) {
+	all := backuptest.NewHistory(t, 0).Records
+	stored, newest := backuptest.PagesOf(slices.Concat(all[10:20], all[30:])), all[90:95]
+	for _, r := range all {
+		want := r.Seq > 10 && r.Seq <= 20 || r.Seq > 30 && r.Seq <= 95 // later records were made since the registry was read
+		own, err := auditchain.Contains(t.Context(), r.Seq, r.Hash, newest, stored)
+		other, _ := auditchain.Contains(t.Context(), r.Seq, r.PrevHash, newest, stored)
+		if err != nil || own != want || other {
+			t.Errorf("record %d: %v; found: %t, want %t; with another hash: %t", r.Seq, err, own, want, other)
+		}
+	}
+}

@@ -71,11 +71,6 @@ type auditRecord struct {
 	Hash []byte `json:"hash"`
 }
 
-func newEntry(cluster, series string, number int, taken time.Time) *entry {
-	name := fmt.Sprintf("%s-%s-%s-%d.backup", cluster, taken.UTC().Format(timeLayout), series, number)
-	return &entry{name: name, taken: taken, series: series, number: number}
-}
-
 func randomTag() string {
 	var tag [4]byte
 	_, _ = rand.Read(tag[:]) // it never fails

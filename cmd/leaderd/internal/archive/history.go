@@ -34,11 +34,12 @@ func (h history) descendsFrom(ctx context.Context, r *receipt) (bool, error) {
 // ownSeries returns the series that the registry may prune, and their newest verified backup, if any. The first series has no
 // backup yet. Its name follows from the registry, so that all attempts to begin it find each other's files.
 func (h history) ownSeries(ctx context.Context, entries []*entry) (own []string, latest *entry, _ error) {
-	used := map[string]bool{}
+	used := map[string]bool{} // a series holds more than failed attempts at its first backup
 	series := bySeries(entries)
 	for _, name := range slices.Sorted(maps.Keys(series)) {
-		newest, known := newestVerified(series[name])
-		if used[name] = newest != nil || !known; newest == nil || !known {
+		used[name] = slices.ContainsFunc(series[name], func(e *entry) bool { return e.receipt != nil || e.unreadable != nil || e.number > 1 })
+		newest := newestVerified(series[name])
+		if newest == nil {
 			continue
 		}
 		if is, err := h.descendsFrom(ctx, newest.receipt); err != nil {
@@ -57,18 +58,19 @@ func (h history) ownSeries(ctx context.Context, entries []*entry) (own []string,
 	}
 }
 
-// newestVerified returns the last verified backup of a series, or nil. known is false if a later one may exist, because a receipt
-// is unreadable, or the numbers show that receipts are missing.
-func newestVerified(series []*entry) (newest *entry, known bool) {
+// newestVerified returns the last verified backup of a series. It returns nil if there is none, or if a later backup has an
+// unreadable receipt, because that one could be another cluster's.
+func newestVerified(series []*entry) (newest *entry) {
 	last := 0
 	for _, e := range series {
 		if e.receipt != nil && (e.number > last || e.receipt.Run.Fence >= newest.receipt.Run.Fence) { // overlapping runs share a number
 			newest, last = e, e.number
 		}
 	}
-	return newest, !slices.ContainsFunc(series, func(e *entry) bool {
-		return e.number > last && e.unreadable != nil || e.number > last+1 && e.size > 0
-	})
+	if slices.ContainsFunc(series, func(e *entry) bool { return e.number > last && e.unreadable != nil }) {
+		return nil
+	}
+	return newest
 }
 
 // missesLastBackup reports whether the place certainly lacks the registry's last backup, and any later one. A backup from

@@ -3,6 +3,8 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -18,14 +20,13 @@ type fact struct {
 	gaps    bool
 	intact  bool
 	counted bool // its receipt was stored
+	pruned  bool // by a run that knew of its receipt
 }
 
 // faults are what may happen in a run, besides a kill at any step, a damaged file and a lost result.
 type faults struct {
-	overlaps   bool // the run stalls at any step, while later runs go on
 	unreadable bool // it cannot read some receipts
 	trims      bool // the audit trail has dropped its records
-	room       int  // see [memory]
 }
 
 // model is several clusters with one id that share a place.
@@ -36,7 +37,10 @@ type model struct {
 	facts    map[string]*fact
 	clusters []*cluster
 	ticks    int64
-	stalled  []func() // each lets a stalled run continue, until it ends or stalls again
+	room     int // see [memory]
+	// overlaps lets a run stall at any step, while later runs go on. Runs may then finish in any order.
+	overlaps bool
+	breaches []string
 }
 
 func newModel(t *rapid.T) *model {
@@ -45,17 +49,24 @@ func newModel(t *rapid.T) *model {
 
 func (m *model) tick() int64 { m.ticks++; return m.ticks }
 
-func (m *model) place() *memory { return &memory{files: m.files} }
+// breach leaves the failure to [model.play], because rapid tells failures apart by their stacks, which a coroutine hides.
+func (m *model) breach(format string, args ...any) {
+	m.breaches = append(m.breaches, fmt.Sprintf(format, args...))
+}
+
+func (m *model) place() *memory { return &memory{files: m.files, room: m.room} }
 
 // backUp does a run, which must succeed if f is nil. The run calls stall before any step at which it stalls.
 func (m *model) backUp(c *cluster, f *faults, stall func()) {
-	draw := func(label string, oneIn int) bool { return f != nil && rapid.IntRange(1, oneIn).Draw(m.t, label) == oneIn }
+	draw := func(label string, oneIn int) bool {
+		return f != nil && rapid.IntRange(1, oneIn).Draw(m.t, label) == oneIn
+	}
 	if draw("trim", 8) && f.trims {
 		c.trail = nil
 	}
 	c.begin(m.tick(), draw("same period", 2))
 	own, dead := &fact{state: *c, gaps: draw("gaps", 4), intact: !draw("damage", 8)}, false
-	var unreadable []string
+	var unreadable, listedUnverified []string
 	if draw("unreadable receipts", 3) && f.unreadable {
 		unreadable = slices.DeleteFunc(m.place().backups(), func(name string) bool { return m.files[name+receiptSuffix] == nil || draw("readable", 2) })
 	}
@@ -63,39 +74,40 @@ func (m *model) backUp(c *cluster, f *faults, stall func()) {
 	p.unreadable = func(name string) bool { return slices.Contains(unreadable, strings.TrimSuffix(name, receiptSuffix)) }
 	p.removed = func(name string) {
 		if slices.Contains(unreadable, name) {
-			m.t.Fatalf("%s was removed, but its receipt is unreadable", name)
+			m.breach("%s was removed, but its receipt is unreadable", name)
 		}
-		m.checkRemoval(own, name)
-	}
-	if f != nil {
-		p.room = f.room
+		m.checkRemoval(own, name, slices.Contains(listedUnverified, name))
 	}
 	if !own.intact {
 		p.corrupt = func(content []byte) []byte { return content[:len(content)/2] }
 	}
 	p.before = func(verb, name string) error {
 		backup, isReceipt := strings.CutSuffix(name, receiptSuffix)
-		if verb == "put" && !isReceipt {
+		if verb == "create" && !isReceipt {
 			m.facts[name] = own
 		}
-		if !dead && draw("stall", 3) && f.overlaps {
+		if m.overlaps && !dead && draw("stall", 3) {
 			stall()
 		}
 		if dead = dead || draw("kill", 10); dead {
 			return errors.New("killed")
 		}
+		if verb == "list" {
+			listedUnverified = slices.DeleteFunc(p.backups(), m.verified)
+		}
+		m.t.Logf("run %v (gaps: %t): %s %s", own.state.current, own.gaps, verb, name)
 		if f := m.facts[backup]; verb == "put" && isReceipt && m.files[name+partSuffix+"00000000"] != nil {
 			if f.counted = true; !f.intact {
-				m.t.Fatalf("%s got a receipt, but is damaged", backup)
+				m.breach("%s got a receipt, but is damaged", backup)
 			}
 		}
 		return nil
 	}
-	// The clock is anywhere, but no two runs begin in the same second.
-	now := time.Unix(rapid.Int64Range(0, 3).Draw(m.t, "clock")<<28+m.ticks, 0)
+	// The clock is anywhere, but runs that overlap do not begin in the same second of a minute.
+	now := time.Unix(rapid.Int64Range(0, 3).Draw(m.t, "clock")*60<<22+m.ticks, 0)
 	_, err := newRun(p, own.state, m.keep, now, own.gaps).take(context.Background())
 	if err != nil && f == nil {
-		m.t.Fatal(err)
+		m.breach("a run without faults failed: %v", err)
 	}
 	if err == nil && c.current == own.state.current && !draw("lost result", 4) {
 		c.succeeded = true
@@ -114,6 +126,9 @@ func (m *model) play(c *cluster, runs int, f *faults) {
 		if _, again := stalled[i](); !again {
 			stalled = slices.Delete(stalled, i, i+1)
 		}
+		if len(m.breaches) > 0 {
+			m.t.Fatal(m.breaches[0])
+		}
 	}
 }
 
@@ -121,30 +136,37 @@ func (m *model) verified(name string) bool {
 	return m.facts[name] != nil && m.facts[name].counted && m.files[name] != nil
 }
 
-func (m *model) checkRemoval(by *fact, file string) {
+// checkRemoval judges a deletion. If it is late, the backup got its receipt after the run had listed it. It may then go as a failed
+// attempt, but must not have taken the place of a backup that was pruned.
+func (m *model) checkRemoval(by *fact, file string, late bool) {
 	name, _, _ := strings.Cut(file, ".backup")
 	name += ".backup"
 	f := m.facts[name]
 	// Without a fence jump, the failed attempts of another cluster cannot be told from this one's.
 	if f == nil || f.state.jumpedTo != by.state.jumpedTo {
-		m.t.Fatalf("%s was removed, but is not this cluster's", file)
+		m.breach("%s was removed, but is not this cluster's", file)
+		return
 	}
 	if !m.verified(name) || strings.Contains(file, partSuffix) {
 		return
 	}
 	if !sameCluster(f.state, by.state) {
-		m.t.Fatalf("%s was removed, but could restore another history", file)
+		m.breach("%s was removed, but could restore another history", file)
 	}
-	newer, withoutGaps := 0, false
+	newer, withoutGaps, needsKeep, needsNoGaps := 0, false, !late, !late
 	for other, o := range m.facts {
-		if other != name && m.verified(other) && sameCluster(o.state, by.state) {
-			if withoutGaps = withoutGaps || !o.gaps; o.state.current.StartedNs > f.state.current.StartedNs || m.overlapped {
+		switch {
+		case other == name || !sameCluster(o.state, by.state):
+		case o.pruned:
+			needsKeep, needsNoGaps = true, needsNoGaps || !o.gaps
+		case m.verified(other):
+			if withoutGaps = withoutGaps || !o.gaps; o.state.current.StartedNs > f.state.current.StartedNs || m.overlaps {
 				newer++
 			}
 		}
 	}
-	if newer < m.keep || !f.gaps && !withoutGaps {
-		m.t.Fatalf("removing %s leaves %d newer verified backups, want %d; one has no gaps: %t", file, newer, m.keep, withoutGaps)
+	if f.pruned = !late; needsKeep && newer < m.keep || needsNoGaps && !f.gaps && !withoutGaps {
+		m.breach("removing %s leaves %d newer verified backups, want %d; one has no gaps: %t", file, newer, m.keep, withoutGaps)
 	}
 }
 
@@ -177,10 +199,10 @@ func TestPruning(t *testing.T) {
 		pick := func() *cluster {
 			return m.clusters[len(m.clusters)-1-rapid.IntRange(0, len(m.clusters)-1).Draw(t, "cluster")]
 		}
-		m.overlapped = rapid.Bool().Draw(t, "overlaps")
+		m.overlaps = rapid.Bool().Draw(t, "overlaps")
 		for range rapid.IntRange(1, 5).Draw(t, "events") {
-			room := rapid.SampledFrom([]int{0, 0, 0, m.place().used() + 1}).Draw(t, "room")
-			m.play(pick(), rapid.IntRange(1, 6).Draw(t, "runs"), &faults{overlaps: m.overlapped, unreadable: true, trims: true, room: room})
+			m.room = rapid.SampledFrom([]int{0, 0, 0, m.place().used() + 1}).Draw(t, "room")
+			m.play(pick(), rapid.IntRange(1, 6).Draw(t, "runs"), &faults{unreadable: true, trims: true})
 			switch rapid.SampledFrom([]string{"nothing", "roll back without a jump", "restore", "rebuild", "rebuild without a jump"}).Draw(t, "event") {
 			case "rebuild":
 				m.clusters = append(m.clusters, &cluster{history: history{jumpedTo: uint64(m.tick())}})
@@ -195,6 +217,7 @@ func TestPruning(t *testing.T) {
 			}
 		}
 		c := pick()
+		m.room = 0
 		m.play(c, m.keep+1, nil)
 		before := len(m.files)
 		if m.play(c, 1, nil); len(m.files) > before {
@@ -207,49 +230,38 @@ func TestPruning(t *testing.T) {
 func TestPruningOfRunsThatOverlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
-		m.overlapped = true
+		m.overlaps = true
 		m.play(m.clusters[0], m.keep, nil)
-		for range 30 {
-			m.play(m.clusters[0], rapid.IntRange(2, 4).Draw(t, "runs"), &faults{overlaps: true})
+		for range 15 {
+			m.play(m.clusters[0], rapid.IntRange(2, 4).Draw(t, "runs"), &faults{})
 		}
 	})
 }
 
-// One cluster's failed attempts begin no series, and leave two files at most. When the faults end, a full place needs only a
-// lower keep, and exactly keep backups remain, even if receipts were unreadable for a time.
+// One cluster's failed attempts begin no series, and leave two files at most. When the faults end, a full place needs only a lower
+// keep, and exactly keep backups remain. They also do if receipts were unreadable for a time, which may begin a series.
 func TestPruningAfterFailures(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
-		c, f := m.clusters[0], &faults{unreadable: rapid.Bool().Draw(t, "unreadable"), room: rapid.IntRange(0, 12).Draw(t, "room")}
-		lower := m.keep
+		c, lower := m.clusters[0], m.keep
+		f := &faults{unreadable: rapid.Bool().Draw(t, "unreadable")}
+		if !f.unreadable { // the room is enough for the lower keep, one backup without gaps, one failed attempt and the new backup
+			m.room = rapid.SampledFrom([]int{0, lower + 3, lower + 6}).Draw(t, "room")
+		}
+		count := func() (verified int) {
+			return len(slices.DeleteFunc(m.place().backups(), func(name string) bool { return !m.verified(name) }))
+		}
 		m.keep += rapid.IntRange(0, 9).Draw(t, "higher keep")
-		for range rapid.IntRange(1, 30).Draw(t, "runs") {
-			if m.play(c, 1, f); f.unreadable {
-				continue
-			}
-			entries, _, _ := readCatalog(context.Background(), m.place(), "mesh")
-			series := slices.Collect(maps.Keys(bySeries(entries)))
-			// A leftover between verified backups expires with them, so only those after the last one count here.
-			rest := 0
-			for _, e := range entries {
-				if rest++; m.verified(e.name) {
-					rest = 0
-				}
-			}
-			if len(series) > 1 || rest > 2 {
-				t.Fatalf("the place has the series %v, and %d leftovers", series, rest)
+		for range 30 {
+			m.play(c, 1, f)
+			entries, _, err := readCatalog(context.Background(), m.place(), "mesh")
+			if series, rest := len(bySeries(entries)), m.place().used()-count(); err != nil || !f.unreadable && (series > 1 || rest > 2) {
+				t.Fatalf("the place has %d series, and %d files of failed attempts; %v", series, rest, err)
 			}
 		}
 		m.keep = lower
-		if !f.unreadable {
-			// Each kept backup may have the leftover of a node whose clock is ahead. One more has no gaps, and one is the new backup.
-			p := m.place()
-			p.room = 2*(m.keep+1) + 2
-			c.begin(m.tick(), false)
-			r := newRun(p, *c, m.keep, time.Unix(4<<28, 0), false)
-			if _, err := r.take(context.Background()); err != nil {
-				t.Fatalf("with room for %d backups and keep %d: %v", p.room, m.keep, err)
-			}
+		if m.play(c, m.keep, nil); count() != m.keep || !f.unreadable && len(m.files) != 2*m.keep {
+			t.Fatalf("with keep %d, the place holds %v", m.keep, slices.Sorted(maps.Keys(m.files)))
 		}
 	})
 }

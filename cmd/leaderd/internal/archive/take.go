@@ -59,12 +59,12 @@ func (r *run) take(ctx context.Context) (report string, err error) {
 		pruned, _ = remove(ctx, r.place, expired(entries, own, r.keep)) // the backup matters more, and the second pruning reports it
 		switch {
 		case previous == nil:
-			e = newEntry(r.cluster, own[0], 1, r.now())
+			e = r.newEntry(entries, own[0], 1)
 		case previous.receipt.Run == s.retried: // or a place that refuses deletions would get a file for every attempt
 			e, previous.receipt.Run, previous.receipt.Record = previous, s.current, s.record
 			return nil
 		default:
-			e = newEntry(r.cluster, previous.series, previous.number+1, r.now())
+			e = r.newEntry(entries, previous.series, previous.number+1)
 		}
 		written, err = r.store(ctx, s, e)
 		return err
@@ -97,6 +97,19 @@ func causeFirst(err error) error {
 		return fmt.Errorf("%s: %w", reason.Error(), err)
 	}
 	return err
+}
+
+// newEntry names a backup so that it follows the earlier attempts at its number, whatever their nodes' clocks said. It adds whole
+// minutes, so that runs that overlap still get different names.
+func (r *run) newEntry(entries []*entry, series string, number int) *entry {
+	taken := r.now().Truncate(time.Second)
+	for _, e := range entries {
+		if e.series == series && e.number == number && !e.taken.Before(taken) {
+			taken = taken.Add(e.taken.Sub(taken).Truncate(time.Minute)).Add(time.Minute)
+		}
+	}
+	name := fmt.Sprintf("%s-%s-%s-%d.backup", r.cluster, taken.UTC().Format(timeLayout), series, number)
+	return &entry{name: name, taken: taken, series: series, number: number}
 }
 
 // store writes a backup, and prepares its receipt.

@@ -44,8 +44,12 @@ func TestAFailedBackupDoesNotCount(t *testing.T) {
 		"the stored backup failed its check: unexpected end": func(p *memory, _ *run) { p.corrupt = func(b []byte) []byte { return b[:9] } },
 		"it differs from what was written":                   func(p *memory, _ *run) { p.corrupt = func([]byte) []byte { return []byte("{}") } },
 		"cannot read the registry: EOF": func(_ *memory, r *run) {
-			r.read = func(_ context.Context, use func(source) error) error {
-				return use(source{encode: func(context.Context, io.Writer) (auditchain.Summary, error) { return auditchain.Summary{}, io.EOF }})
+			read := r.read
+			r.read = func(ctx context.Context, use func(source) error) error {
+				return read(ctx, func(s source) error {
+					s.encode = func(context.Context, io.Writer) (auditchain.Summary, error) { return auditchain.Summary{}, io.EOF }
+					return use(s)
+				})
 			}
 		},
 	} {

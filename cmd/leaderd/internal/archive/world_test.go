@@ -30,7 +30,7 @@ type memory struct {
 	unreadable func(name string) bool
 	// room limits the number of backups, whole or partial. 0 means no limit.
 	room int
-	mu      sync.Mutex
+	mu   sync.Mutex
 }
 
 func (m *memory) call(verb, name string) error {
@@ -55,6 +55,9 @@ func (m *memory) Put(_ context.Context, name string, from io.Reader) error {
 	}
 	if m.room > 0 && !strings.HasSuffix(name, receiptSuffix) && m.used() >= m.room {
 		return syscall.ENOSPC
+	}
+	if err := m.call("create", name); err != nil {
+		return err
 	}
 	part := name + partSuffix + "00000000"
 	m.files[part] = content[:len(content)/2]
