@@ -91,7 +91,8 @@ func TestBackupsContinueTheirSeries(t *testing.T) {
 }
 
 // restartBetweenBackups restarts the only node while a cordon keeps it from taking backups. The registry forgets a run that a
-// shutdown has stopped, so a shutdown just after the receipt would end the series.
+// shutdown has stopped. Release 1.1 neither writes nor reads the audit record that identifies such a run's backup, so a shutdown just
+// after the receipt would end the series.
 func (c *cluster) restartBetweenBackups(s *source) {
 	c.t.Helper()
 	n := c.Nodes[0]

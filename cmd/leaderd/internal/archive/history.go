@@ -58,8 +58,8 @@ func (h history) ownSeries(ctx context.Context, entries []*entry) (own []string,
 	}
 }
 
-// newestVerified returns the last verified backup of a series. It returns nil if there is none, or if a later backup has an
-// unreadable receipt, because that one could be another cluster's.
+// newestVerified returns the last verified backup of a series. It returns nil if there is none, or if a backup that is no
+// older has an unreadable receipt, because that one could be another cluster's.
 func newestVerified(series []*entry) (newest *entry) {
 	last := 0
 	for _, e := range series {
@@ -67,7 +67,7 @@ func newestVerified(series []*entry) (newest *entry) {
 			newest, last = e, e.number
 		}
 	}
-	if slices.ContainsFunc(series, func(e *entry) bool { return e.number > last && e.unreadable != nil }) {
+	if slices.ContainsFunc(series, func(e *entry) bool { return e.number >= last && e.unreadable != nil }) {
 		return nil
 	}
 	return newest

@@ -16,11 +16,11 @@ import (
 
 // fact is what the model knows of a backup. It takes nothing from names or receipts.
 type fact struct {
-	state   cluster
-	gaps    bool
-	intact  bool
-	counted bool // its receipt was stored
-	pruned  bool // by a run that knew of its receipt
+	state    cluster
+	gaps     bool
+	intact   bool
+	counted  bool  // its receipt was stored
+	prunedBy *fact // the run that deleted it, if that knew of its receipt
 }
 
 // faults are what may happen in a run, besides a kill at any step, a damaged file and a lost result.
@@ -157,7 +157,7 @@ func (m *model) checkRemoval(by *fact, file string, late bool) {
 	for other, o := range m.facts {
 		switch {
 		case other == name || !sameCluster(o.state, by.state):
-		case o.pruned:
+		case o.prunedBy != nil && sameCluster(o.prunedBy.state, by.state):
 			needsKeep, needsNoGaps = true, needsNoGaps || !o.gaps
 		case m.verified(other):
 			if withoutGaps = withoutGaps || !o.gaps; o.state.current.StartedNs > f.state.current.StartedNs || m.overlaps {
@@ -165,7 +165,10 @@ func (m *model) checkRemoval(by *fact, file string, late bool) {
 			}
 		}
 	}
-	if f.pruned = !late; needsKeep && newer < m.keep || needsNoGaps && !f.gaps && !withoutGaps {
+	if !late {
+		f.prunedBy = by
+	}
+	if needsKeep && newer < m.keep || needsNoGaps && !f.gaps && !withoutGaps {
 		m.breach("removing %s leaves %d newer verified backups, want %d; one has no gaps: %t", file, newer, m.keep, withoutGaps)
 	}
 }
