@@ -10,6 +10,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -20,7 +21,7 @@ import (
 )
 
 // A backup's process is killed while it reads its file back, and then the node of the next attempt is. Another node repeats
-// the backup, and the interrupted ones do not count.
+// the backup, and the interrupted ones neither count nor stay.
 func TestAnotherNodeRepeatsAnInterruptedBackup(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, storeserver.S3, t.TempDir())
@@ -63,6 +64,10 @@ func TestAnotherNodeRepeatsAnInterruptedBackup(t *testing.T) {
 	taker.AwaitLogged(0, "perhaps for lack of memory")
 
 	taker, child = awaitHeld(2)
+	config := c.Nodes[0].Config
+	if rows := listBackups(t, config); len(rows) != 2 || rows[0].verified || rows[1].verified {
+		t.Errorf("an interrupted backup counts: %v", rows)
+	}
 	released.Store(true)
 	taker.Kill()
 	harness.Await(t, stopWithin, "the child's exit", func() error {
@@ -71,9 +76,10 @@ func TestAnotherNodeRepeatsAnInterruptedBackup(t *testing.T) {
 		}
 		return nil
 	})
-	config := c.Nodes[0].Config
-	awaitBackups(t, config, 1, func(listedBackup) bool { return true })
-	if rows := listBackups(t, config); len(rows) < 2 || rows[0].verified {
-		t.Errorf("an interrupted backup counts: %v", rows)
-	}
+	harness.Await(t, harness.StartWithin, "a backup, and no leftovers", func() error {
+		if rows := listBackups(t, config); len(rows) == 0 || slices.ContainsFunc(rows, func(b listedBackup) bool { return !b.verified }) {
+			return fmt.Errorf("the place holds %v", rows)
+		}
+		return nil
+	})
 }

@@ -58,16 +58,15 @@ func (h history) ownSeries(ctx context.Context, entries []*entry) (own []string,
 	}
 }
 
-// newestVerified returns the last verified backup of a series. It returns nil if there is none, or if a backup that is no
-// older has an unreadable receipt, because that one could be another cluster's.
+// newestVerified returns the verified backup of a series' latest run, which runs that overlap need not give the highest number. It
+// returns nil if there is none, or if a backup that may be newer has an unreadable receipt, because it could be another cluster's.
 func newestVerified(series []*entry) (newest *entry) {
-	last := 0
 	for _, e := range series {
-		if e.receipt != nil && (e.number > last || e.receipt.Run.Fence >= newest.receipt.Run.Fence) { // overlapping runs share a number
-			newest, last = e, e.number
+		if e.receipt != nil && (newest == nil || e.receipt.Run.Fence >= newest.receipt.Run.Fence) {
+			newest = e
 		}
 	}
-	if slices.ContainsFunc(series, func(e *entry) bool { return e.number >= last && e.unreadable != nil }) {
+	if newest == nil || slices.ContainsFunc(series, func(e *entry) bool { return e.unreadable != nil && e.number >= newest.number }) {
 		return nil
 	}
 	return newest

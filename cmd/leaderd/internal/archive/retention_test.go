@@ -19,8 +19,8 @@ type fact struct {
 	state    cluster
 	gaps     bool
 	intact   bool
-	counted  bool  // its receipt was stored
-	prunedBy *fact // the run that deleted it, if that knew of its receipt
+	counted  bool    // its receipt was stored
+	replaces []*fact // the backups that were pruned while this one was verified
 }
 
 // faults are what may happen in a run, besides a kill at any step, a damaged file and a lost result.
@@ -153,22 +153,21 @@ func (m *model) checkRemoval(by *fact, file string, late bool) {
 	if !sameCluster(f.state, by.state) {
 		m.breach("%s was removed, but could restore another history", file)
 	}
-	newer, withoutGaps, needsKeep, needsNoGaps := 0, false, !late, !late
+	newer, withoutGaps := 0, false
 	for other, o := range m.facts {
-		switch {
-		case other == name || !sameCluster(o.state, by.state):
-		case o.prunedBy != nil && sameCluster(o.prunedBy.state, by.state):
-			needsKeep, needsNoGaps = true, needsNoGaps || !o.gaps
-		case m.verified(other):
-			if withoutGaps = withoutGaps || !o.gaps; o.state.current.StartedNs > f.state.current.StartedNs || m.overlaps {
-				newer++
-			}
+		if other == name || !m.verified(other) || !sameCluster(o.state, by.state) {
+			continue
+		}
+		if withoutGaps = withoutGaps || !o.gaps; o.state.current.StartedNs > f.state.current.StartedNs || m.overlaps {
+			newer++
+		}
+		if !late {
+			o.replaces = append(o.replaces, f)
 		}
 	}
-	if !late {
-		f.prunedBy = by
-	}
-	if needsKeep && newer < m.keep || needsNoGaps && !f.gaps && !withoutGaps {
+	needsKeep := !late || len(f.replaces) > 0
+	needsNoGaps := !f.gaps && (!late || slices.ContainsFunc(f.replaces, func(o *fact) bool { return !o.gaps }))
+	if needsKeep && newer < m.keep || needsNoGaps && !withoutGaps {
 		m.breach("removing %s leaves %d newer verified backups, want %d; one has no gaps: %t", file, newer, m.keep, withoutGaps)
 	}
 }
