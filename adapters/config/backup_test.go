@@ -36,7 +36,7 @@ func TestBackupRefusals(t *testing.T) {
 		"directory: /b, interval: 0s":                  "backup.interval: 0s is out of range",
 		"directory: /b, interval: 1500ms":              "use whole seconds",
 		"directory: /b, interval: 1w":                  "",
-		"directory: /b, interval: 8d":                  "is out of range; use 1s to 7d",
+		"directory: /b, interval: 8d":                  "backup.interval: 192h0m0s is out of range",
 		"directory: /b, keep: 0":                       "backup.keep: 0 is out of range",
 		"directory: /b, keep: 1001":                    "backup.keep: 1001 is out of range",
 		`directory: "s3://saved"`:                      "backup.directory: is a URL",

@@ -100,13 +100,6 @@ func restoreFile(ctx context.Context, cmd *cobra.Command, configs []*config.Conf
 		return backup.RestoreRenamed(ctx, cmd.OutOrStdout(), configs, from, "standard input", cmd.InOrStdin(), above)
 	case errors.Is(err, fs.ErrNotExist) && configs[0].Backup.Place() != "":
 		return fmt.Errorf("%w; for a backup that --list shows, use --name", err)
-	case from == "":
-		return backup.Restore(ctx, cmd.OutOrStdout(), configs, path, above)
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // it was only read
-	return backup.RestoreRenamed(ctx, cmd.OutOrStdout(), configs, from, path, file, above)
+	return backup.Restore(ctx, cmd.OutOrStdout(), configs, from, path, above)
 }

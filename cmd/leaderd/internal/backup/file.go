@@ -50,7 +50,7 @@ type File struct {
 	term     uint64 // see termField; 0: unknown
 	Registry *registry.Registry
 	staged   bool   // see [Stage]
-	from     string // see [RestoreRenamed]; empty: the backup must be of the configured cluster
+	from     string // the cluster id that the backup must have; empty: the configured one
 	cluster  string // replaces the cluster id of the backup; empty: it stays
 }
 

@@ -43,7 +43,7 @@ func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
 	}
 	_, jumpErr := runJump(jumped, true)
 	_, restoreErr := restoreInto(t.Context(), restored, backuptest.StoreConfig("b:1"), path, 0)
-	if err := errors.Join(jumpErr, restoreErr, Restore(t.Context(), io.Discard, node, path, 0)); err != nil {
+	if err := errors.Join(jumpErr, restoreErr, Restore(t.Context(), io.Discard, node, "", path, 0)); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range []*backuptest.Store{jumped, restored} {

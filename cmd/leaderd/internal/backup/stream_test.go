@@ -120,7 +120,7 @@ func TestAnOversizedAuditRecordIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := craft(t, wrapperspb.Bytes(state), &core.Record{Seq: 1 << 40, Why: strings.Repeat("a", 1<<20)})
-	if err := Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), path, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
+	if err := Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), "", path, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -70,7 +70,7 @@ func TestNewerBackupFormatIsRefusedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range []error{
-		Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), path, 0),
+		Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), "", path, 0),
 		write(t.Context(), io.Discard, &StoredLog{Registry: backuptest.NewHistory(t, 0).Last}, "nodes", path),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "a newer leaderd wrote this backup, in format 7") {
