@@ -208,7 +208,9 @@ func breakConversion(c lineup) {
 	webhook := object{"conversionReviewVersions": []string{"v1"}, "clientConfig": object{"url": "https://" + c.cluster.FreeAddress()}}
 	must(c.t, c.api.Patch(ctx, definition, kube.RawPatch(types.MergePatchType, []byte(toJSON(object{"spec": object{"conversion": object{"strategy": "Webhook", "webhook": webhook}}})))))
 	c.each(func(in *installation) {
-		in.until("the list fails", func() bool { return c.api.List(ctx, gadgetList(), kube.InNamespace(in.Namespace), kube.Limit(9)) != nil })
+		in.until("the list fails", func() bool {
+			return c.api.List(ctx, gadgetList(), kube.InNamespace(in.Namespace), kube.Limit(9)) != nil
+		})
 	})
 	c.each(func(in *installation) { in.replicas["a"].AskToEnd(); in.until("a exits", in.replicas["a"].Ended) })
 	c.each(seeTakeover)
