@@ -18,10 +18,7 @@ type timing struct{ lease, renew, retry time.Duration }
 
 // timingOf applies controller-runtime's defaults, which it does not export.
 func timingOf(o manager.Options) timing {
-	or := func(d *time.Duration, seconds time.Duration) time.Duration {
-		return *cmp.Or(d, new(seconds*time.Second))
-	}
-	return timing{or(o.LeaseDuration, 15), or(o.RenewDeadline, 10), or(o.RetryPeriod, 2)}
+	return timing{*cmp.Or(o.LeaseDuration, new(15*time.Second)), *cmp.Or(o.RenewDeadline, new(10*time.Second)), *cmp.Or(o.RetryPeriod, new(2*time.Second))}
 }
 
 // newLease returns the lock that controller-runtime itself would use.
