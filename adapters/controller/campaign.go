@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -23,14 +24,7 @@ const (
 // campaign declares the leader's scope, for which the lock campaigns. It then holds this replica's share of the shards, until ctx
 // ends or the cluster refuses it.
 func (m *replica) campaign(ctx context.Context) error {
-	err := m.keepAsking(ctx, func(ctx context.Context) (bool, error) {
-		if err := m.options.Client.Declare(ctx, client.Scope{ID: m.scope}); err != nil {
-			return false, fmt.Errorf("cannot declare %s: %w", m.scope, err)
-		}
-		close(m.declared)
-		return true, nil
-	})
-	if err != nil || m.options.Shards == 0 {
+	if err := m.keepAsking(ctx, m.register); err != nil || m.options.Shards == 0 {
 		return err
 	}
 	ready := m.shards.started()
@@ -45,6 +39,34 @@ func (m *replica) campaign(ctx context.Context) error {
 		}
 	}
 	return m.whileUsable(ctx, func(ctx context.Context) error { return m.keepAsking(ctx, m.tryShards) })
+}
+
+// register declares the leader's scope. It first asks for the refusals that would otherwise come only with the replica's election,
+// when a rolling update has already stopped its predecessors.
+func (m *replica) register(ctx context.Context) (done bool, _ error) {
+	check := m.refuseShards
+	if m.options.Shards > 0 {
+		check = m.checkShardGrant
+	}
+	if err := check(ctx); err != nil {
+		return false, err
+	}
+	if err := m.options.Client.Declare(ctx, client.Scope{ID: m.scope}); err != nil {
+		return false, fmt.Errorf("cannot declare %s: %w", m.scope, err)
+	}
+	m.log.Info("the nodes have accepted this replica", "scope", m.scope)
+	close(m.declared)
+	return true, nil
+}
+
+// checkShardGrant changes nothing: a node checks the grant first, and then finds no such session.
+func (m *replica) checkShardGrant(ctx context.Context) error {
+	request := &controlpb.JoinShardsRequest{Name: m.set, Count: uint32(m.options.Shards), Session: math.MaxUint64}
+	_, err := controlpb.NewLeadershipShardServiceClient(m.options.Client).JoinShards(ctx, request)
+	if status.Code(err) == codes.PermissionDenied || unanswered(err) {
+		return fmt.Errorf("cannot join the shards of %s: %w", m.set, err)
+	}
+	return nil
 }
 
 // keepAsking repeats a step until it is done or refused. It outlasts an outage of the nodes, so that the webhooks do too.

@@ -327,13 +327,24 @@ func TestARollingUpdateToShardsHasOneOwnerAtATime(t *testing.T) {
 		w.api.put("ConfigMap", "n/x", "1")
 		single := w.start("single")
 		w.firstCall(single, "n/x")
+		waiting := w.start("waiting")
 		w.shards = 4
 		sharded := w.start("sharded")
 		if pass(time.Minute); len(w.callsOf(sharded, "n/x")) > 0 {
 			t.Error("a shard is reconciled beside the single leader")
 		}
-		single.stop()
+		w.askToTransfer(w.leaderScope(), sharded)
 		w.firstCall(sharded, "n/x")
+		if w.mode.name == "" || !w.lease {
+			w.askToTransfer(w.leaderScope(), waiting)
+			<-waiting.ended
+			if wantError(t, waiting.err, "set Shards to 4"); len(w.callsOf(waiting, "n/x")) > 0 {
+				t.Error("an earlier replica reconciles beside the shards")
+			}
+			sharded = w.start("again")
+			w.AwaitLeader(w.leaderScope(), sharded.client)
+		}
+		waiting.stop()
 
 		w.shards = 8
 		other := w.start("other")
@@ -348,9 +359,9 @@ func TestARollingUpdateToShardsHasOneOwnerAtATime(t *testing.T) {
 		wantError(t, other.err, "8")
 		w.shards = 0
 		back := w.start("back")
-		pass(5 * time.Second)
-		w.askToTransfer(w.leaderScope(), back)
-		<-back.ended
+		if pass(5 * time.Second); back.running() {
+			t.Fatal("a replica without shards would replace the working ones")
+		}
 		if wantError(t, back.err, "set Shards to 4"); len(w.callsOf(back, "n/x")) > 0 {
 			t.Error("a single leader reconciles beside the shards")
 		}

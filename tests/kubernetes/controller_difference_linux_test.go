@@ -94,6 +94,23 @@ func TestControllerBehavesAsUnderLeases(t *testing.T) {
 	}
 }
 
+// A replica that could never work must exit while its predecessor still does, so that the rollout stops.
+func TestControllerWithoutAGrantExitsAsAStandby(t *testing.T) {
+	s := newControllerSite(t, 0)
+	pair, err := s.cluster.Authority.IssueMember("unsharded")
+	must(t, err)
+	must(t, pair.Save(s.settings.TLS.Cert, s.settings.TLS.Key))
+	for way, c := range map[string]struct{ namespace, advice string }{byModule: {"other", "controller/other/"}, byShards: {"granted", "shard/granted.numbers/*"}} {
+		in := s.install(way, c.namespace)
+		in.start("old", func(s *operatorSettings) { s.Ported, s.Shards = false, 0 })
+		in.allocate(in.Namespace)
+		next := in.launch("new")
+		if in.awaitExit("new"); in.seen[0] != "new exits with 1" || !strings.Contains(next.output(), c.advice) {
+			t.Errorf("%s, and does not name %s", in.seen[0], c.advice)
+		}
+	}
+}
+
 func (s *controllerSite) install(way, namespace string) *installation {
 	settings := operatorSettings{
 		API: s.server.url, Token: s.server.token, CA: s.server.ca, Namespace: namespace, LeaseDuration: 9 * time.Second,

@@ -43,6 +43,11 @@ func (in *installation) saw(format string, args ...any) {
 
 // start starts a replica, and returns when its manager runs.
 func (in *installation) start(name string, edits ...func(*operatorSettings)) {
+	r := in.launch(name, edits...)
+	in.until(name+" starts", func() bool { return r.said("started") > 0 })
+}
+
+func (in *installation) launch(name string, edits ...func(*operatorSettings)) *operatorReplica {
 	t, settings := in.t, in.operatorSettings
 	settings.Replica, settings.Metrics = name, in.cluster.FreeAddress()
 	for _, edit := range edits {
@@ -63,7 +68,7 @@ func (in *installation) start(name string, edits ...func(*operatorSettings)) {
 			t.Logf("the log of %s in %s ends with:\n%s", name, settings.Namespace, text[max(0, len(text)-1200):])
 		}
 	})
-	in.until(name+" starts", func() bool { return r.said("started") > 0 })
+	return r
 }
 
 func (in *installation) until(what string, holds func() bool) {

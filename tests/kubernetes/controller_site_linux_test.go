@@ -45,7 +45,8 @@ type controllerSite struct {
 func newControllerSite(t *testing.T, objects int) *controllerSite {
 	t.Helper()
 	ctrl.SetLogger(logr.Discard())
-	c := harness.New(t, harness.Options{Settings: "access:\n  grants:\n    - {match: \"spiffe://cluster-test/member/widgets\", scopes: [controller/*, shard/*]}\n"})
+	c := harness.New(t, harness.Options{Settings: "access:\n  grants:\n    - {match: \"spiffe://cluster-test/member/widgets\", scopes: [controller/*, shard/*]}\n" +
+		"    - {match: \"spiffe://cluster-test/member/unsharded\", scopes: [controller/granted/*]}\n"})
 	reference, dir := startReference(t, c), t.TempDir()
 	s := &controllerSite{t: t, cluster: c, server: reference, hosts: map[string]*host{}, objects: objects, settings: replicaSettings{
 		API: reference.url, Token: reference.token, ID: "widgets", Lease: true, Witness: startSharedWitness(t, c),
