@@ -56,10 +56,10 @@ func printEntries(out io.Writer, entries []*entry) error {
 			}
 		}
 		if e.unreadable != nil {
-			notes = append(notes, "cannot read its receipt: "+commandline.Mask(e.unreadable.Error()))
+			notes = append(notes, "not pruned while its .json file is unreadable: "+commandline.Mask(e.unreadable.Error()))
 		}
 		if i > 0 && entries[i-1].series != e.series {
-			notes = append(notes, "another series begins, as after a rebuild or restore")
+			notes = append(notes, "another series begins, as after a rebuild, a restore or an unreadable .json file")
 		}
 		table.Add(terminal.Text(e.name, e.taken.Format(time.RFC3339), formatSize(e.size), scopes, jobs, records, strings.Join(notes, "; "))...)
 	}

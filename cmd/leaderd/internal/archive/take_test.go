@@ -162,7 +162,7 @@ func TestADamagedReceiptIsListedAndSpared(t *testing.T) {
 	}
 	succeed(t, directory(dir), c, 2, 3)
 	var out bytes.Buffer
-	want := regexp.MustCompile(`^NAME.*\n\S+-1.backup .* not verified; cannot read its receipt: unexpected EOF\n\S+-4.backup .* 9 *\n\S+-5.backup .* 9 *\n$`)
+	want := regexp.MustCompile(`^NAME.*\n\S+-1.backup .* not verified; not pruned while its .json file is unreadable: unexpected EOF\n\S+-4.backup .* 9 *\n\S+-5.backup .* 9 *\n$`)
 	if err := List(t.Context(), &out, &config.Config{ClusterID: "mesh", Backup: config.Backup{Directory: dir}}); err != nil || !want.Match(out.Bytes()) {
 		t.Errorf("%v\n%s", err, &out)
 	}
